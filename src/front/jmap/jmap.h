@@ -1,12 +1,13 @@
 #pragma once
 
-/* Runs JMAP requests (RFC 8620 section 3) for a logged-in user. It knows no transport. */
+/* Runs JMAP requests (RFC 8620 section 3) for a logged-in user. This module is independent of the
+ * transport. */
 
 #include <jansson.h>
 
 #include "users/access/access.h"
 
-/* What the methods work on. It outlives all requests. */
+/* The services that the methods work on. The struct outlives all requests. */
 struct jmap_service {
 	struct mail_store *store;
 	struct accounts *accounts;
@@ -23,9 +24,9 @@ struct jmap_user {
 	struct slice base_url; /* the server as this client reaches it, without a final slash */
 	struct slice peer;     /* the client's IP address */
 	bool is_tls;
-	uint64_t tenant;                 /* its key in base/fair_share.h */
+	uint64_t tenant;                 /* the tenant's key in base/fair_share.h */
 	struct uuid credential;          /* the password or token of the login: auth/backend.h */
-	struct slice credential_name;    /* of an app password or token */
+	struct slice credential_name;    /* the name of an app password or token */
 	const struct auth_backend *auth; /* NULL: the user cannot act as a delegate */
 	const char *push_key;            /* the public VAPID key; only jmap_session() needs it */
 };
@@ -56,7 +57,7 @@ struct jmap_reply jmap_problem(const char *type, const char *limit, const char *
 /* Parses I-JSON within the limits of size and depth. A status of 200 comes with the value. */
 struct jmap_reply jmap_parse(struct slice text);
 
-/* Does the parsed Request object send mail? Filters may make that wait, so it must run in
+/* Does the parsed Request object send mail? Filters may delay such a request, so it must run in
  * LANE_DELIVER, where it cannot hold up reading. */
 bool jmap_sends_mail(const json_t *request);
 

@@ -1,4 +1,4 @@
-/* Finds and reads blobs, as far as the user may. */
+/* Finds and reads the blobs that the user may access. */
 
 #include "front/jmap/blob/blob.h"
 
@@ -11,7 +11,8 @@
 #include "front/jmap/settings/capabilities.h"
 #include "mail/store/messages/departed.h"
 
-/* Clients save a draft again with the blob ids of the version that they have destroyed. */
+/* A destroyed message's blobs stay readable for this long, because clients save a draft again with
+ * the blob ids of the version that they have destroyed. */
 #define DESTROYED_READABLE_US (3600 * US_PER_S)
 
 static struct error *no_blob(struct op *op)

@@ -17,7 +17,8 @@ MUST_CHECK struct error *jmap_blob_upload(struct op *op, const struct jmap_servi
 	const struct jmap_user *user, struct account_id account, struct slice content,
 	const char **ret_blob_id);
 
-/* Gives either the bytes or, for a large message and its parts, a download. The other is empty. */
+/* Returns the bytes or, for a large message and its parts, a download. The other result is
+ * empty. */
 MUST_CHECK struct error *jmap_blob_read(struct op *op, const struct jmap_service *service,
 	const struct jmap_user *user, struct account_id account, const char *blob_id,
 	struct slice *ret_bytes, struct download *ret_download);
@@ -31,7 +32,7 @@ MUST_CHECK struct error *jmap_blob_get(struct jmap_call *call, struct account_id
 struct jmap_blob {
 	const char *id;
 	struct jmap_blob_id parsed;
-	/* Where its source is: one of these three. */
+	/* The blob's source is one of these three members. */
 	const struct message *message;
 	struct blob_id upload;
 	struct slice bytes;
@@ -40,8 +41,8 @@ struct jmap_blob {
 	struct slice upload_sha256;
 };
 
-/* jmap_blob_get() in two steps. The second only reads content, so the caller may release what it
- * allocates. */
+/* These two functions are the steps of jmap_blob_get(). jmap_blob_load() only reads content, so the
+ * caller may release what it allocates. */
 MUST_CHECK struct error *jmap_blob_find(struct jmap_call *call, struct account_id account,
 	const char *blob_id, struct jmap_blob *ret_blob);
 MUST_CHECK struct error *jmap_blob_load(

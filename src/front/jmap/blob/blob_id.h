@@ -1,8 +1,8 @@
 #pragma once
 
 /* Blob ids: a letter for the kind of source, the source's name, and then "_OFFSET" for each step
- * into a MIME part. OFFSET is where the part's header begins in the bytes that the id up to there
- * names. Pure. */
+ * into a MIME part. OFFSET is where the part's header begins in the blob that the preceding part of
+ * the id names. These functions do no I/O. */
 
 #include "format/mime.h"
 
@@ -17,16 +17,16 @@ struct jmap_blob_id {
 	size_t step_count;
 };
 
-/* Accepts one spelling of each id. The name borrows from the text. */
+/* Accepts only one spelling of each id. The name borrows from the text. */
 bool jmap_blob_id_parse(struct slice text, struct jmap_blob_id *ret_id);
 
 /* The id of a part of the message that has the blob id `message_id`. */
 const char *jmap_part_blob_id(struct arena *arena, const char *message_id, size_t header_start);
 
-/* One step. NULL: there is no such part. */
+/* Follows one step of a blob id. Returns NULL if there is no such part. */
 const struct mime_part *jmap_find_part(const struct mime_part *root, size_t header_start);
 
-/* Follows the steps from the source's bytes. False: there is no such part. */
+/* Follows the steps from the source's bytes. Returns false if there is no such part. */
 bool jmap_blob_extract(struct arena *arena, const struct jmap_blob_id *id, struct slice source,
 	struct slice *ret_bytes);
 

@@ -12,7 +12,7 @@
 #include "storage/bucket/blob_s3.h"
 #include "storage/schema/upload.h"
 
-#define UPLOADS_MAX 1000 /* of one user */
+#define UPLOADS_MAX 1000 /* per user */
 /* Uploads that arrive at the same time do not see each other, and can exceed the limit. */
 #define SCAN_MAX (UPLOADS_MAX + 100)
 #define DAY_MS UINT64_C(86400000)
@@ -65,12 +65,13 @@ static struct error *evict(
 	TRY(write_row(op, store, user, id, &(struct upload){0}));
 	metric_add(&evicted, 1);
 
-	/* The content has been a candidate since its upload, so it is collected after a pause. */
+	/* The content has been a candidate for garbage collection since its upload, so a deferred
+	 * removal still happens later. */
 	struct error *err = blob_remove(mail_store_blobs(store), op, id);
 	return blob_s3_removal_is_deferred(err) ? NULL : err;
 }
 
-/* No upload below this key can be unexpired. */
+/* Returns the key below which all uploads have expired. */
 static struct slice oldest_key(struct arena *arena, uint64_t now_us)
 {
 	struct uuid id = {0};

@@ -4,7 +4,7 @@
 
 #include "mail/store/store.h"
 
-/* Removes the user's oldest uploads as far as the new one needs room. */
+/* Adds an upload, and removes as many of the user's oldest uploads as needed to make room. */
 MUST_CHECK struct error *upload_add(struct op *op, struct mail_store *store, struct account_id user,
 	struct account_id account, struct slice content, struct blob_id *ret_id);
 

@@ -12,9 +12,9 @@ struct jmap_call {
 	const struct jmap_service *service;
 	const struct jmap_user *user;
 	struct jmap_request *request;
-	struct account_id account; /* of accountId, which has been checked */
+	struct account_id account; /* from accountId, which has been checked */
 	json_t *arguments;         /* result references are resolved */
-	json_t *result;            /* the method fills it; it has accountId already */
+	json_t *result;            /* filled by the method; already has accountId */
 	/* ifInState, until the call has changed something. A setter that can make its commit
 	 * depend on it fails with stateMismatch. */
 	const char *if_in_state;
@@ -27,10 +27,11 @@ struct jmap_call {
 struct jmap_method {
 	const char *name;
 	struct error *(*run)(struct jmap_call *call);
-	/* The names that it takes beside accountId, separated by spaces. NULL: any. */
+	/* The argument names that the method takes beside accountId, separated by spaces. NULL
+	 * allows any. */
 	const char *arguments;
 	bool has_no_account;
-	bool needs_write_access; /* it fails in an account that is read-only */
+	bool needs_write_access; /* the method fails in a read-only account */
 };
 
 #define JMAP_GET_ARGUMENTS "ids properties"
@@ -39,15 +40,15 @@ struct jmap_method {
 #define JMAP_QUERY_ARGUMENTS "filter sort position anchor anchorOffset limit calculateTotal"
 #define JMAP_QUERY_CHANGES_ARGUMENTS "filter sort sinceQueryState maxChanges upToId calculateTotal"
 
-/* capabilities.c lists them. */
+/* capabilities.c lists all capabilities. */
 struct jmap_capability {
 	const char *uri;
 	/* Both return a new object for the session. A NULL function stands for an empty one. */
 	json_t *(*describe)(const struct jmap_user *user);
 	json_t *(*describe_account)(const struct jmap_user *user, bool is_own);
-	bool is_server_only;               /* no account has it */
-	bool is_personal;                  /* only the user's own account has it */
-	bool excludes_delegates;           /* a delegate does not get it with the account */
+	bool is_server_only;               /* no account has the capability */
+	bool is_personal;                  /* only the user's own account has the capability */
+	bool excludes_delegates;           /* a delegate does not get the capability */
 	const struct jmap_method *methods; /* ends with an empty row; may be NULL */
 	/* For push: adds the state of each of its data types in call->account. May be NULL. */
 	struct error *(*add_states)(struct jmap_call *call, json_t *states);
@@ -58,11 +59,11 @@ void jmap_call_begin(struct op *op, const struct jmap_service *service,
 	const struct jmap_user *user, struct account_id account, struct jmap_call *ret_call);
 void jmap_call_end(struct jmap_call *call);
 
-/* ERR_NOT_FOUND unless it is one of jmap_accounts(). */
+/* Returns ERR_NOT_FOUND unless the account is one of jmap_accounts(). */
 MUST_CHECK struct error *jmap_has_account(
 	struct op *op, const struct jmap_user *user, struct account_id account);
 
-/* accountReadOnly if the session says so of call->account. */
+/* Fails with accountReadOnly if the session shows call->account as read-only. */
 MUST_CHECK struct error *jmap_check_write_access(struct jmap_call *call);
 
 /* Takes over a reference, and releases it when the request ends. Returns the value. */
@@ -87,12 +88,12 @@ MUST_CHECK struct error *jmap_property_error(
 	struct jmap_call *call, const char *property, const char *format, ...) PRINTF_LIKE(3, 4);
 #define jmap_fail_property(...) op_error_certain(jmap_property_error(__VA_ARGS__))
 
-/* New values. An error that jmap_fail() did not make is translated by its kind; a server fault is
- * logged and its text is withheld. */
+/* Both return a new JSON value. An error that jmap_fail() did not make is translated by its kind. A
+ * server fault is logged, and its text is withheld. */
 json_t *jmap_method_error(struct jmap_call *call, const struct error *err);
 json_t *jmap_set_error(struct jmap_call *call, const struct error *err);
 
-/* Is it the fault of one object, so that the method can go on with the next? */
+/* Does the error concern only one object, so that the method can continue with the next? */
 bool jmap_is_refusal(const struct error *err);
 
 /* ---- Arguments. One that is absent or null leaves the value as it is. ---- */
@@ -110,13 +111,15 @@ MUST_CHECK struct error *jmap_argument_object(
 MUST_CHECK struct error *jmap_argument_strings(
 	struct jmap_call *call, const char *name, json_t **value);
 
-/* A required account id, such as fromAccountId. `error_type` is for one that the user lacks. */
+/* Reads a required account id, such as fromAccountId. `error_type` is the error for an account that
+ * the user does not have. */
 MUST_CHECK struct error *jmap_argument_account(struct jmap_call *call, const char *name,
 	const char *error_type, struct account_id *ret_account);
 
 /* ---- Creation ids ---- */
 
-/* Replaces "#creationId" by the id. An unknown one is returned as it is, and names no object. */
+/* Replaces "#creationId" by the id. An unknown creation id is returned as it is, and names no
+ * object. */
 const char *jmap_resolve_id(const struct jmap_call *call, const char *id);
 void jmap_remember_id(struct jmap_call *call, const char *creation_id, const char *id);
 

@@ -141,7 +141,8 @@ struct sorted_object {
 	struct slice key, id;
 };
 
-/* Keys that compare as the Comparators do. Texts have no NUL, so one ends each. */
+/* Builds a key whose bytes compare as the Comparators do. Texts contain no NUL, so a NUL ends each
+ * text. */
 static struct slice sort_key(
 	struct arena *arena, const struct jmap_sort *sort, const json_t *object)
 {

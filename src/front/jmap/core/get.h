@@ -8,7 +8,7 @@
  * client wants all objects; the request owns it. */
 MUST_CHECK struct error *jmap_get_ids(struct jmap_call *call, json_t **ret_ids);
 
-/* requestTooLarge if so many objects exceed maxObjectsInGet. */
+/* Fails with requestTooLarge if `count` exceeds maxObjectsInGet. */
 MUST_CHECK struct error *jmap_get_check_count(struct jmap_call *call, size_t count);
 
 /* Answers from an array of whole objects, which must include those that the client asks for.

@@ -53,7 +53,7 @@ json_t *jmap_member(const json_t *object, const char *name)
 	return json_is_null(value) ? NULL : value;
 }
 
-/* Jansson fails only for want of memory, which ends the process as it does elsewhere. */
+/* Jansson fails only if memory runs out, which ends the process here as it does elsewhere. */
 void jmap_put(json_t *object, const char *name, json_t *value)
 {
 	if (json_object_set_new_nocheck(object, name, value) != 0)

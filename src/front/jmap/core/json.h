@@ -1,6 +1,6 @@
 #pragma once
 
-/* JMAP's data types (RFC 8620 section 1) as JSON values and text. Pure. */
+/* JMAP's data types (RFC 8620 section 1) as JSON values and text. These functions do no I/O. */
 
 #include <jansson.h>
 
@@ -9,7 +9,8 @@
 
 #define JMAP_INT_MAX ((INT64_C(1) << 53) - 1)
 
-/* The first letter of an id. Mailboxes, Emails and Threads have those of IMAP's OBJECTIDs. */
+/* The first letter of an id. Mailboxes, Emails and Threads use the same letters as IMAP's
+ * OBJECTIDs. */
 enum jmap_id_kind {
 	JMAP_ACCOUNT = 'A',
 	JMAP_MAILBOX = 'F',
@@ -40,14 +41,14 @@ void jmap_add(json_t *array, json_t *value);
 /* An integer from 0 to JMAP_INT_MAX. */
 bool jmap_is_unsigned(const json_t *value);
 
-/* Is the word in the list, which spaces separate? */
+/* Is the word in the space-separated list? */
 bool jmap_is_listed(const char *list, const char *word);
 
-/* Such a list as an array. */
+/* Converts a space-separated list to an array. */
 json_t *jmap_words(const char *list);
 
 /* A UTCDate, in whole seconds since 1970. */
 json_t *jmap_utc_date(int64_t seconds);
 
-/* A Date or a UTCDate. `ret_offset_minutes` NULL: only a UTCDate is accepted. */
+/* Parses a Date or a UTCDate. If `ret_offset_minutes` is NULL, only a UTCDate is accepted. */
 bool jmap_date_parse(const json_t *value, int64_t *ret_seconds, int *ret_offset_minutes);

@@ -87,7 +87,8 @@ static struct error *begin(struct jmap_call *call, const char *since, struct jma
 struct error *jmap_changes_begin(struct jmap_call *call, struct jmap_changes *ret_changes)
 {
 	TRY(begin(call, "sinceState", ret_changes));
-	/* Clients pass the ids straight to Foo/get. */
+	/* The default limit is maxObjectsInGet, because clients pass the ids straight to
+	 * Foo/get. */
 	if (ret_changes->max == UINT64_MAX)
 		ret_changes->max = jmap_limits.objects_in_get;
 	return ret_changes->max ? NULL
@@ -104,7 +105,7 @@ void jmap_changes_reply(struct jmap_call *call, const struct jmap_changes *chang
 	jmap_put(call->result, "destroyed", json_incref(changes->destroyed));
 }
 
-/* upToId only permits a shorter answer, so it is checked and not used. */
+/* upToId only permits a shorter response, so it is validated but not used. */
 struct error *jmap_query_changes_begin(struct jmap_call *call, struct jmap_changes *ret_changes)
 {
 	const char *up_to_id = NULL;
@@ -135,7 +136,7 @@ struct error *jmap_query_changes_reply(struct jmap_call *call, const struct jmap
 	}
 	if (json_array_size(removed) + json_array_size(added) > changes->max)
 		return jmap_fail(call, "tooManyChanges", "There are more changes than maxChanges");
-	/* This cannot be paged. A client that chains Foo/get to it must query again. */
+	/* Foo/queryChanges cannot be paged. A client that chains Foo/get to it must query again. */
 	if (changes->max == UINT64_MAX && json_array_size(added) > jmap_limits.objects_in_get)
 		return jmap_fail(call, "cannotCalculateChanges",
 			"More objects were added than maxObjectsInGet; set maxChanges to get them");

@@ -9,11 +9,11 @@
 
 enum jmap_operator { JMAP_AND, JMAP_OR, JMAP_NOT, JMAP_CONDITION };
 
-/* A FilterCondition with several properties is an AND of one leaf for each. */
+/* A FilterCondition with several properties becomes an AND with one leaf for each property. */
 struct jmap_filter {
 	enum jmap_operator kind;
 	struct jmap_filter *first, *next; /* the operands */
-	const char *property;             /* of a JMAP_CONDITION */
+	const char *property;             /* for a JMAP_CONDITION */
 	json_t *value;
 	void *compiled; /* for the data type's own use */
 };
@@ -44,11 +44,11 @@ struct jmap_sort {
 	size_t count;
 };
 
-/* Reads the argument "sort". `properties` lists those that are supported, separated by spaces. */
+/* Reads the argument "sort". `properties` lists the supported properties, separated by spaces. */
 MUST_CHECK struct error *jmap_sort_read(
 	struct jmap_call *call, const char *properties, struct jmap_sort *ret_sort);
 
-/* Does the text contain the other, ignoring case? */
+/* Does `text` contain `wanted`, ignoring case? */
 bool jmap_text_contains(struct arena *arena, struct slice text, struct slice wanted);
 
 /* Sorts an array of objects by their strings, numbers and booleans, and then by id. */
@@ -78,7 +78,7 @@ struct jmap_results {
 	bool can_calculate_changes;
 };
 
-/* For an array of objects that have an "id". */
+/* Makes results from an array of objects that have an "id". */
 struct jmap_results jmap_results_of(const json_t *objects, const char *state);
 
 MUST_CHECK struct error *jmap_query_reply(struct jmap_call *call, const struct jmap_window *window,
@@ -99,7 +99,7 @@ MUST_CHECK struct error *jmap_changes_begin(
 	struct jmap_call *call, struct jmap_changes *ret_changes);
 void jmap_changes_reply(struct jmap_call *call, const struct jmap_changes *changes);
 
-/* The same for sinceQueryState. */
+/* Like jmap_changes_begin(), but reads sinceQueryState. */
 MUST_CHECK struct error *jmap_query_changes_begin(
 	struct jmap_call *call, struct jmap_changes *ret_changes);
 

@@ -4,9 +4,11 @@
 
 #include "base/writer.h"
 
-/* A reference can repeat a result many times, and nest it deeper with each call. */
+/* The depth is limited, because a reference can repeat a result many times, and nest it deeper with
+ * each call. */
 #define REFERENCED_DEPTH_MAX 128
-/* A path can walk a large result and yield next to nothing. No method has so many arguments. */
+/* References are limited, because a path can walk a large result and yield almost nothing. No
+ * method has this many arguments. */
 #define REFERENCES_PER_CALL 16
 
 const char *jmap_pointer_token(struct arena *arena, struct slice token)
@@ -65,7 +67,8 @@ static json_t *evaluate(struct arena *arena, json_t *value, struct slice path)
 	return evaluate(arena, member, rest);
 }
 
-/* Adds about the value's size as text. False: it is over a limit. */
+/* Adds the value's approximate size as text to the request's total. Returns false if a limit is
+ * exceeded. */
 static bool count_bytes(json_t *value, unsigned depth, struct jmap_request *request)
 {
 	const char *name;

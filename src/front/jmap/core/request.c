@@ -6,7 +6,7 @@
 #include "front/jmap/james/delegation.h"
 
 #define DEPTH_MAX 128
-/* For each call, so that a long request does not starve its last calls. */
+/* Each call has its own timeout, so that a long request does not starve its last calls. */
 #define CALL_TIMEOUT_NS (120 * NS_PER_S)
 
 METRIC_COUNTER(calls, "jmap_calls_total", "JMAP method calls");
@@ -75,7 +75,7 @@ static bool is_invocation(const json_t *value)
 	       json_is_object(json_array_get(value, 1)) && json_is_string(json_array_get(value, 2));
 }
 
-/* NULL if it is a Request object. */
+/* Returns NULL for a valid Request object, and otherwise what is wrong. */
 static const char *find_defect(const json_t *request)
 {
 	const json_t *using = json_object_get(request, "using");
@@ -209,7 +209,8 @@ static struct jmap_reply run_request(struct jmap_call *call, json_t *request)
 	struct jmap_request *shared = call->request;
 	json_t *created_ids = jmap_member(request, "createdIds");
 	const char *session_state;
-	/* First, because a failure after the calls would hide what they have done. */
+	/* The session's state is read first, because a failure after the calls would hide what they
+	 * have done. */
 	struct error *err = jmap_session_state(call->op, call->user, &session_state);
 	if (err)
 		return unavailable(call, err);

@@ -4,7 +4,8 @@
 
 #include "front/jmap/core/call.h"
 
-/* A value takes up to 200 bytes of memory, however short its text is. */
+/* The number of JSON values is limited, because each takes up to 200 bytes of memory, however short
+ * its text is. */
 #define VALUES_MAX 250000
 
 struct jmap_request {
@@ -24,7 +25,7 @@ extern const size_t jmap_capability_count;
 /* Replaces the arguments whose names begin with '#' (RFC 8620 section 3.7). */
 MUST_CHECK struct error *jmap_resolve_references(struct jmap_call *call);
 
-/* Undoes the escapes of one JSON Pointer token (RFC 6901). NULL: an escape is invalid. */
+/* Undoes the escapes of one JSON Pointer token (RFC 6901). Returns NULL if an escape is invalid. */
 const char *jmap_pointer_token(struct arena *arena, struct slice token);
 
 MUST_CHECK struct error *jmap_session_state(

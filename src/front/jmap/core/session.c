@@ -11,8 +11,8 @@
 #include "users/directory/tenants/tenants.h"
 
 /* The session's state depends on every sharer's folders, and each response carries it. With more
- * sharers than this, a node reuses it for a short time. It is only a hint to fetch the Session
- * again: each method checks the rights itself. */
+ * sharers than this, a node reuses the state for a short time. The state is only a hint to fetch
+ * the Session again: each method checks the rights itself. */
 #define EXACT_SHARERS_MAX 16
 #define STATE_REUSED_NS (10 * NS_PER_S)
 
@@ -34,7 +34,7 @@ struct sharer_list {
 	size_t count;
 };
 
-/* *ret_has: the user may list one of its folders. */
+/* *ret_has is set if the user may list one of the account's folders. */
 static struct error *examine(struct op *op, const struct jmap_user *user, struct account_id account,
 	bool *ret_has, bool *ret_is_read_only)
 {
@@ -175,7 +175,8 @@ static json_t *describe_account(const struct jmap_user *user, const struct sessi
 		"isReadOnly", account->is_read_only, "accountCapabilities", capabilities);
 }
 
-/* The session's state leaves these out, because every request would pay a read for them. */
+/* The session's state does not cover delegated accounts, because every request would then need a
+ * read for them. */
 static struct error *add_delegated(struct op *op, const struct jmap_user *user, json_t *described)
 {
 	struct account_id *owners;

@@ -13,7 +13,7 @@ struct setting_run {
 	json_t *outage; /* the SetError of all remaining objects, once the store has failed */
 };
 
-/* NULL if the failure can be reported as one that changed nothing. */
+/* Returns NULL if the failure is known to have changed nothing, and otherwise an ERR_UNCERTAIN. */
 static struct error *uncertain_outcome(const struct setting_run *run, struct error *err)
 {
 	struct op *op = run->call->op;
@@ -95,7 +95,8 @@ static struct error *create_if_named(struct setting_run *run, json_t *waiting, c
 	return text && text[0] == '#' ? create_in_order(run, waiting, text + 1) : NULL;
 }
 
-/* Objects refer to each other in their own properties only. */
+/* Creates an object after the new objects that it refers to. References are only in its top-level
+ * properties whose names end in "Id". */
 static struct error *create_in_order(struct setting_run *run, json_t *waiting, const char *id)
 {
 	json_auto_t *object = json_incref(json_object_get(waiting, id));
@@ -138,7 +139,7 @@ static struct error *update_one(struct setting_run *run, const char *id, json_t 
 	return NULL;
 }
 
-/* *ret_is_done false: the objects must be tried one by one. */
+/* If *ret_is_done is false, the objects must be tried one by one. */
 static struct error *try_all(struct setting_run *run,
 	struct error *(*all)(struct jmap_call *, void *, json_t *), json_t *objects, size_t count,
 	bool *ret_is_done)

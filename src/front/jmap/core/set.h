@@ -15,26 +15,26 @@ struct jmap_setter {
 	struct error *(*update)(struct jmap_call *call, void *context, const char *id,
 		json_t *patch, json_t *report);
 	struct error *(*destroy)(struct jmap_call *call, void *context, const char *id);
-	/* Optional. Tries all updates (by id) or all destroys (an array) at once. If it is refused,
-	 * it must have changed nothing, and each object is then tried on its own. */
+	/* Optional. Tries all updates (by id) or all destroys (an array) at once. A call that is
+	 * refused must have changed nothing, and each object is then tried on its own. */
 	struct error *(*update_all)(struct jmap_call *call, void *context, json_t *patches);
 	struct error *(*destroy_all)(struct jmap_call *call, void *context, json_t *ids);
-	/* Optional. Puts the ids to destroy in the order in which that can succeed. */
+	/* Optional. Sorts the ids into an order in which they can be destroyed. */
 	struct error *(*order_destroys)(struct jmap_call *call, void *context, json_t *ids);
 	/* A client that is at oldState takes newState without asking for changes. So after a
-	 * change, oldState is null unless this finds that only the call's own commits lie between
-	 * them. */
+	 * change, oldState is null unless this function finds that only the call's own commits lie
+	 * between the two states. */
 	bool (*has_only_own_changes)(
 		struct jmap_call *call, const char *old_state, const char *new_state);
-	bool is_arena_scratch; /* what one object has put into the arena can be freed after it */
+	bool is_arena_scratch; /* an object's allocations can be freed after that object */
 };
 
 /* Handles ifInState, maxObjectsInSet, creation ids and the whole response. */
 MUST_CHECK struct error *jmap_set(
 	struct jmap_call *call, const struct jmap_setter *setter, void *context);
 
-/* The same for a method that only creates, from the required argument `name`: Foo/copy and
- * Email/import. */
+/* Like jmap_set(), for Foo/copy and Email/import, which only create objects, from the required
+ * argument `name`. */
 MUST_CHECK struct error *jmap_set_creations(
 	struct jmap_call *call, const char *name, const struct jmap_setter *setter, void *context);
 
@@ -43,7 +43,7 @@ MUST_CHECK struct error *jmap_set_creations(
 MUST_CHECK struct error *jmap_patch(
 	struct jmap_call *call, const json_t *object, json_t *patch, json_t **ret_patched);
 
-/* invalidProperties unless every property outside `writable` (separated by spaces) is the same in
- * both. `before` is NULL for a new object. */
+/* Fails with invalidProperties unless every property outside `writable` (separated by spaces) is
+ * the same in `before` and `after`. `before` is NULL for a new object. */
 MUST_CHECK struct error *jmap_check_writable(
 	struct jmap_call *call, json_t *before, json_t *after, const char *writable);

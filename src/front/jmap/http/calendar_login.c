@@ -13,7 +13,8 @@ struct error *exchange_admit_to_calendars(struct op *op, struct exchange *exchan
 		exchange_refuse(exchange, MHD_HTTP_FORBIDDEN, "calendars require a password");
 		return NULL;
 	}
-	/* The service has one staff list for all. The cache of tenants could be out of date. */
+	/* A tenant's users are refused, because the calendar service has one staff list for all its
+	 * users. The domain is read from the store, because the cache of tenants could be stale. */
 	TRY(domain_get(
 		op, exchange->server->service->accounts, domain_of_name(user->address), &domain));
 	if (domain.tenant.len) {

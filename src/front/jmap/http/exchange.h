@@ -28,18 +28,19 @@ struct route {
 	const char *method;
 	const char *path;
 	size_t parts; /* the segments that follow the path */
-	/* On the HTTP thread, before the login. It may refuse the request. May be NULL. */
+	/* Runs on the HTTP thread before the login, and may refuse the request. May be NULL. */
 	void (*check)(struct exchange *exchange);
-	/* In `lane`, with the whole body. It sets the response, unless it fails. */
+	/* Runs in `lane` once the whole body has arrived, and sets the response unless it fails. */
 	struct error *(*run)(struct op *op, struct exchange *exchange);
 	enum lane lane;
 	enum jmap_slot slot; /* only a route with a slot reads a body */
 	bool is_websocket;
-	bool is_for_calendars; /* the route needs calendars.status_path, and has its own login
-				  protocol */
+	/* the route needs calendars.status_path, and has its own login protocol */
+	bool is_for_calendars;
 };
 
-/* It belongs to the HTTP thread, and to one worker while the connection is suspended. */
+/* An exchange is one request with its response. It belongs to the HTTP thread, or to one worker
+ * while the connection is suspended. */
 struct exchange {
 	struct arena arena;
 	struct jmap_server *server;
@@ -47,26 +48,26 @@ struct exchange {
 	struct lane_task task;
 	struct http_job delay;
 	uint64_t arrived_ns;
-	uint64_t begun_ns; /* of the request, and later of its body */
+	uint64_t begun_ns; /* the start of the request, and later of its body */
 
 	/* The request */
 	const struct route *route;
-	const struct http_document *posted_to; /* instead of a route, and without a login */
+	const struct http_document *posted_to; /* set instead of a route; needs no login */
 	struct buf posted;
 	struct slice parts[EXCHANGE_PARTS_MAX]; /* decoded */
 	struct peer_address peer;
 	bool is_tls;
 	bool is_http_1_0;
 	const char *allowed_origin; /* for CORS; NULL: none */
-	bool is_foreign_page;       /* only "*" allows its origin */
+	bool is_foreign_page;       /* only "*" allows the page's origin */
 	struct credentials credentials;
 	struct jmap_user user;
 	uint64_t login_expires_us; /* 0: never */
 	bool is_logged_in;
 	bool has_slot;
-	struct spool *body; /* NULL: it is not being read */
+	struct spool *body; /* NULL: the body is not being read */
 	uint64_t body_bytes;
-	bool sends_mail; /* the route sets it to be run again, in LANE_DELIVER */
+	bool sends_mail; /* set by the route, which then runs again in LANE_DELIVER */
 
 	/* The response */
 	unsigned status; /* 0: none yet */
@@ -74,7 +75,7 @@ struct exchange {
 		const char *name, *value;
 	} headers[EXCHANGE_HEADERS_MAX];
 	size_t header_count;
-	struct slice content; /* in one of the next two */
+	struct slice content; /* points into `text` or `file` */
 	struct buf text;
 	struct spool *file;
 	struct download download; /* what follows `content` */
@@ -98,7 +99,8 @@ void exchange_read_credentials(struct exchange *exchange);
 
 enum login_outcome { LOGIN_DONE, LOGIN_NEEDS_HASH, LOGIN_WRONG };
 
-/* Only with `may_hash` is a password hashed. LOGIN_DONE: the user is set, or else a response. */
+/* A password is hashed only if `may_hash` is set. After LOGIN_DONE, either the user or a response
+ * is set. */
 enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash);
 
 /* calendar_login.c */
@@ -113,7 +115,7 @@ MUST_CHECK struct error *exchange_verify_ticket(struct op *op, struct exchange *
 void exchange_add_header(struct exchange *exchange, const char *name, const char *value);
 /* Takes over the reply's body. */
 void exchange_reply(struct exchange *exchange, struct jmap_reply reply);
-/* After exchange_reply(), in a lane. */
+/* Call this in a lane, after exchange_reply(). */
 void exchange_compress(struct exchange *exchange);
 void exchange_refuse(struct exchange *exchange, unsigned status, const char *detail);
 void exchange_fail(struct op *op, struct exchange *exchange, const struct error *err);
@@ -122,7 +124,7 @@ enum MHD_Result exchange_send(struct exchange *exchange);
 /* transfer.c */
 MUST_CHECK struct error *exchange_upload(struct op *op, struct exchange *exchange);
 MUST_CHECK struct error *exchange_download(struct op *op, struct exchange *exchange);
-/* In a lane. Makes the download's next piece the content. */
+/* Makes the download's next piece the content. Call this in a lane. */
 void exchange_read_piece(struct op *op, struct exchange *exchange);
 
 /* server.c. The library's content reader for a download or a large response. */

@@ -103,7 +103,7 @@ const char *safe_media_type(struct arena *arena, struct slice text)
 	return is_safe ? arena_cstr(arena, text) : "application/octet-stream";
 }
 
-/* Without control characters, separators of paths and a leading dot. */
+/* Returns the name without control characters, path separators and a leading dot. */
 static struct slice safe_file_name(struct arena *arena, struct slice name)
 {
 	const size_t len = slice_truncate_utf8(name, FILE_NAME_MAX).len;

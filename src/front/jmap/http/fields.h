@@ -1,23 +1,24 @@
 #pragma once
 
-/* Parses and writes the values of HTTP headers. Pure; results are in the arena. */
+/* Parses and writes the values of HTTP headers. These functions do no I/O, and their results are in
+ * the arena. */
 
 #include "base/buf.h"
 
 struct credentials {
 	enum { CREDENTIALS_NONE, CREDENTIALS_BASIC, CREDENTIALS_BEARER, CREDENTIALS_TICKET } kind;
-	struct slice name;   /* only Basic has one */
+	struct slice name;   /* only Basic has a name */
 	struct slice secret; /* the password or the token */
 };
 
-/* An Authorization header. A malformed one gives none. */
+/* Parses an Authorization header. A malformed header gives no credentials. */
 struct credentials parse_authorization(struct arena *arena, struct slice header);
 
-/* A browser cannot set that header on a WebSocket, so it offers the subprotocol "bearer.TOKEN", or
- * "basic." and "name:password" in base64url. */
+/* A browser cannot set Authorization on a WebSocket, so it offers the subprotocol "bearer.TOKEN",
+ * or "basic." and "name:password" in base64url. */
 struct credentials parse_subprotocols(struct arena *arena, struct slice header);
 
-/* Is the item in the list, which commas separate? Case and a final slash are ignored. */
+/* Is the item in the comma-separated list? Case and a final slash are ignored. */
 bool list_has(struct slice list, struct slice item);
 
 /* Does an Accept-Encoding header name gzip with a weight above 0? */
@@ -25,8 +26,8 @@ bool accepts_gzip(struct slice header);
 
 enum range_kind { RANGE_WHOLE, RANGE_PART, RANGE_UNSATISFIABLE };
 
-/* A Range header with one range (RFC 9110 14.1.2). Any other value asks for the whole. *ret_end is
- * exclusive. */
+/* Parses a Range header with one range (RFC 9110 14.1.2). Any other value asks for the whole
+ * content. *ret_end is exclusive. */
 enum range_kind parse_range(
 	struct slice header, uint64_t size, uint64_t *ret_begin, uint64_t *ret_end);
 

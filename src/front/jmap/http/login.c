@@ -100,7 +100,8 @@ static void admit(struct op *op, struct exchange *exchange, const struct auth_id
 		login_protocol_names[protocol_of(exchange)], exchange->peer.text);
 }
 
-/* A ticket is a minute old at most, and its client passed the policy to get it. */
+/* A ticket is not checked against the login policy. It is at most a minute old, and its client
+ * passed the policy to get it. */
 static struct error *apply_policy(struct op *op, const struct exchange *exchange,
 	const struct auth_identity *identity, enum password_verdict *inout_verdict,
 	const char **ret_reason)

@@ -99,7 +99,8 @@ void exchange_fail(struct op *op, struct exchange *exchange, const struct error 
 enum MHD_Result exchange_send(struct exchange *exchange)
 {
 	const uint64_t more = download_left(&exchange->download);
-	/* A revocation ends the response between two pieces. */
+	/* A large response is sent in pieces, so that a revoked login can end it between two
+	 * pieces. */
 	const bool is_in_pieces = more || exchange->content.len > 4 * SEND_BUFFER;
 	/* The exchange outlives the response. The library does not write to the buffer. */
 	struct MHD_Response *response =

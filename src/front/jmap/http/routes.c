@@ -90,7 +90,7 @@ void exchange_serve_document(struct exchange *exchange, const struct http_docume
 	exchange_add_header(exchange, "Content-Type", document->content_type);
 }
 
-/* The address is in the query, or follows /v1.0/. The answer is the same for all. */
+/* The address is in the query, or follows /v1.0/. The response is the same for every address. */
 static bool is_autodiscover_json(const struct exchange *exchange, struct slice url)
 {
 	const struct slice path = SLICE("/autodiscover/autodiscover.json");
@@ -99,7 +99,8 @@ static bool is_autodiscover_json(const struct exchange *exchange, struct slice u
 	       http_document_find(exchange->server->documents, AUTODISCOVER_PATH);
 }
 
-/* Autodiscover V2 only names the URL of a protocol. Of those, we have the XML service alone. */
+/* Autodiscover V2 only names the URL of a protocol. The only such protocol that we serve is the XML
+ * service. */
 static void serve_autodiscover_json(struct exchange *exchange)
 {
 	bool is_known = slice_equal_nocase(

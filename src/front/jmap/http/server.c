@@ -17,9 +17,9 @@ METRIC_HISTOGRAM(work_time, "jmap_http_work_seconds",
 	"Run time of JMAP requests over HTTP, without login and transfer");
 
 #define HEAD_BYTES KIB(32)
-/* net.max_connections is the limit that applies. */
+/* This limit is never reached, because net.max_connections applies first. */
 #define CONNECTIONS_MAX 10000000
-/* A body must arrive at 1 KiB/s after this time. */
+/* After the grace period, a body must arrive at 1 KiB/s or faster. */
 #define BODY_GRACE_NS (60 * NS_PER_S)
 #define BODY_NS_PER_KIB NS_PER_S
 
@@ -227,7 +227,8 @@ static enum MHD_Result begin(
 							: MHD_YES;
 }
 
-/* Web clients upload all of a message's attachments at once, whatever the session says. */
+/* An upload waits for a free slot, because web clients upload all of a message's attachments at
+ * once, whatever limit the session states. */
 static bool waits_for_slot(struct exchange *exchange)
 {
 	uint64_t now_ns = clock_monotonic_ns();
@@ -267,7 +268,7 @@ static enum MHD_Result take_body(struct exchange *exchange, struct slice bytes)
 	return MHD_YES;
 }
 
-/* No bytes: the body is complete. */
+/* Empty `bytes` mean that the body is complete. */
 static enum MHD_Result take_posted(struct exchange *exchange, struct slice bytes)
 {
 	if (exchange->posted.len + bytes.len > HTTP_DOCUMENT_BODY_MAX ||
@@ -294,7 +295,8 @@ static enum MHD_Result take_request(void *context, struct MHD_Connection *connec
 		return MHD_NO; /* closes the relay's stream, not the client's connection */
 	if (exchange->status)
 		return exchange_send(exchange);
-	/* A client can hold back the body for long after its login. */
+	/* The login is checked again, because a client can delay the body until long after its
+	 * login. */
 	if (is_revoked(exchange))
 		return MHD_NO;
 	struct slice bytes = slice_of(upload, *upload_len);

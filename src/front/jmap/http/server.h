@@ -14,12 +14,13 @@ struct jmap_server;
 MUST_CHECK struct error *jmap_server_bind(struct op *op, struct net *net,
 	const struct http_document *documents, struct jmap_server **ret_server);
 
-/* After lanes_start and before net_start. Borrows the service and the backend. */
+/* Call this after lanes_start() and before net_start(). Borrows the service and the backend. */
 MUST_CHECK struct error *jmap_server_start(struct op *op, struct jmap_server *server,
 	const struct jmap_service *service, const struct auth_backend *auth);
 
-/* Finishes the running requests and closes. Before lanes_stop. NULL is fine. */
+/* Finishes the running requests, and closes the server. Call this before lanes_stop(). `server` may
+ * be NULL. */
 void jmap_server_stop(struct jmap_server *server);
 
-/* After net_free. NULL is fine. */
+/* Call this after net_free(). `server` may be NULL. */
 void jmap_server_free(struct jmap_server *server);

@@ -6,10 +6,11 @@
 
 enum jmap_slot { JMAP_SLOT_NONE, JMAP_SLOT_REQUEST, JMAP_SLOT_UPLOAD };
 
-/* False: the user is at the limit. */
+/* Returns false if the user is at the limit. */
 MUST_CHECK bool jmap_slot_take(enum jmap_slot slot, struct account_id user);
 void jmap_slot_release(enum jmap_slot slot, struct account_id user);
 
-/* The errors for too many of them, and for one that is too large. */
+/* The error responses for too many concurrent requests or uploads, and for one that is too
+ * large. */
 struct jmap_reply jmap_too_many(enum jmap_slot slot);
 struct jmap_reply jmap_too_large(enum jmap_slot slot);

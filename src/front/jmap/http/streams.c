@@ -34,7 +34,7 @@ static void hand_over(struct exchange *exchange, struct push_stream *stream, con
 
 /* ---- EventSource ---- */
 
-/* NULL: all types. */
+/* Returns NULL for all types. */
 static json_t *parse_types(struct slice text)
 {
 	struct slice name;

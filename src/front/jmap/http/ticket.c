@@ -1,6 +1,6 @@
-/* Linagora's WebSocket tickets, with which Twake Mail logs in. A ticket stands in a URL, so it is
- * good only for a minute, from the same IP address, and while the password or token that got it is.
- * It is signed instead of stored, so every node accepts it. */
+/* Linagora's WebSocket tickets, with which Twake Mail logs in. A ticket appears in a URL, so it is
+ * valid only for a minute, from the same IP address, and while the password or token that obtained
+ * it is valid. It is signed instead of stored, so every node accepts it. */
 
 #include <openssl/crypto.h>
 
@@ -14,7 +14,7 @@
 
 #define LIFETIME_US (60 * US_PER_S)
 
-/* The ticket is the MAC, these, and the credential's name. */
+/* A ticket consists of the MAC, these claims, and the credential's name. */
 struct claims {
 	struct account_id account;
 	struct uuid credential;

@@ -3,7 +3,7 @@
 #include "front/jmap/blob/blob.h"
 #include "front/jmap/http/exchange.h"
 
-/* A larger blob that has to be read whole waits for the client in a spool file. */
+/* A blob above this size that has to be read whole waits for the client in a spool file. */
 #define IN_MEMORY_MAX MIB(1)
 #define SPOOL_PIECE KIB(128)
 
@@ -76,7 +76,8 @@ void exchange_read_piece(struct op *op, struct exchange *exchange)
 		keep_piece(exchange, piece);
 }
 
-/* The library turns "+" into a space, and some clients do not encode that of "image/svg+xml". */
+/* libmicrohttpd turns "+" into a space, and some clients do not encode the "+" in
+ * "image/svg+xml". */
 static const char *requested_type(struct exchange *exchange)
 {
 	char *type = arena_cstr(&exchange->arena, slice_trim(exchange_argument(exchange, "type")));

@@ -103,7 +103,8 @@ static struct error *grant(struct jmap_call *call, void *context, json_t *object
 	return NULL;
 }
 
-/* The delegate may be logged in as the owner over IMAP or another protocol. */
+/* Revokes a delegation and ends sessions, because the delegate may be logged in as the owner over
+ * IMAP or another protocol. */
 static struct error *revoke_and_disconnect(
 	struct jmap_call *call, struct account_id owner, struct account_id delegate)
 {
@@ -113,9 +114,9 @@ static struct error *revoke_and_disconnect(
 	const bool is_gone = err && err->kind == ERR_NOT_FOUND;
 	if (err && err->kind != ERR_UNCERTAIN && !is_gone)
 		return err;
-	/* An earlier call may have deleted the delegation, and failed to end the sessions. The
-	 * other account may also be a stranger's, so then the caller's own sessions end, which
-	 * include those in which one of the two acts for the other. */
+	/* If the delegation is already gone, an earlier call may have failed to end the sessions.
+	 * The other account could then also be a stranger's, so the caller's own sessions are ended
+	 * instead. They include the sessions in which one user acts for the other. */
 	const struct ended_account ended = {
 		(is_gone ? call->account : delegate).uuid, clock_realtime_us()};
 	session_disconnect_account(ended.account, clock_monotonic_ns());

@@ -7,7 +7,7 @@
 #include "front/jmap/core/request_private.h"
 #include "front/jmap/james/capabilities.h"
 
-/* In the order of the bits of enum right. */
+/* The letters are in the order of the bits of enum right. */
 static const struct slice letters = SLICE_INIT("lrswipkxtea");
 
 static bool is_wanted(const struct jmap_call *call, const struct jmap_capability *capability,
@@ -20,7 +20,7 @@ static bool is_wanted(const struct jmap_call *call, const struct jmap_capability
 	return !names && jmap_is_using(call, capability->uri);
 }
 
-/* The owner is left out. Only who may administer the folder sees its ACL. */
+/* The owner is left out. Only a user who may administer the folder sees its ACL. */
 static struct error *read_rights(
 	struct jmap_call *call, const struct jmap_mailbox *mailbox, json_t **ret_rights)
 {
@@ -51,7 +51,8 @@ static json_t *usage_json(uint64_t used, uint64_t limit)
 		      : json_null());
 }
 
-/* *inout_quotas is that of the account, and is read for the first folder that may show it. */
+/* *inout_quotas caches the account's quotas, which are read for the first folder that may show
+ * them. */
 static struct error *add_quotas(struct jmap_call *call, const struct jmap_mailbox *mailbox,
 	struct slice owner, json_t **inout_quotas)
 {

@@ -6,13 +6,14 @@
 
 #define JAMES_MAILBOX_PROPERTIES "namespace rights quotas"
 
-/* Adds those whose capability the request uses, or that the call names in `properties`. */
+/* Adds the properties whose capability the request uses, or that the call names in `properties`. */
 MUST_CHECK struct error *james_mailboxes_extend(
 	struct jmap_call *call, const struct jmap_mailboxes *list);
 
 /* Takes "sharedWith" and "rights", and the paths below them, out of a patch or a new Mailbox.
  * *ret_changes maps each grantee to the new rights as a number, and is NULL if there are none.
- * `mailbox` is NULL for a new one. It checks the form and the permission, and changes nothing. */
+ * `mailbox` is NULL for a new Mailbox. The call checks the form and the permission, and changes
+ * nothing. */
 MUST_CHECK struct error *james_rights_take(struct jmap_call *call,
 	const struct jmap_mailbox *mailbox, json_t *patch, json_t **ret_changes);
 

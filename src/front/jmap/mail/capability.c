@@ -32,7 +32,8 @@ static const struct jmap_method methods[] = {
 	{"Mailbox/query", jmap_mailbox_query, JMAP_QUERY_ARGUMENTS " sortAsTree filterAsTree"},
 	{"Mailbox/queryChanges", jmap_mailbox_query_changes,
 		JMAP_QUERY_CHANGES_ARGUMENTS " sortAsTree filterAsTree"},
-	/* A reader can subscribe, even in an account that is read-only. */
+	/* Mailbox/set needs no write access, because a reader can subscribe even in a read-only
+	 * account. */
 	{"Mailbox/set", jmap_mailbox_set, JMAP_SET_ARGUMENTS " onDestroyRemoveEmails"},
 	{"Thread/get", jmap_thread_get, JMAP_GET_ARGUMENTS},
 	{"Thread/changes", jmap_thread_changes, JMAP_CHANGES_ARGUMENTS},

@@ -21,7 +21,7 @@ enum condition_kind {
 	ALL_IN_THREAD,
 	SOME_IN_THREAD,
 	NONE_IN_THREAD,
-	/* These read the store. */
+	/* The following conditions read the store. */
 	HAS_ATTACHMENT,
 	HEADER,
 	TEXT,
@@ -30,7 +30,7 @@ enum condition_kind {
 static const struct {
 	const char *name;
 	enum condition_kind kind;
-	const char *fields; /* of a TEXT; "." is the body */
+	const char *fields; /* for a TEXT; "." is the body */
 } conditions[] = {
 	{"inMailbox", IN_MAILBOX},
 	{"inMailboxOtherThan", IN_OTHER_MAILBOX},
@@ -56,7 +56,7 @@ static const struct {
 
 struct condition_value {
 	enum condition_kind kind;
-	const struct catalog_folder **folders; /* those that exist */
+	const struct catalog_folder **folders; /* the named folders that exist */
 	size_t folder_count;
 	int64_t number;
 	struct jmap_keyword keyword;
@@ -110,7 +110,7 @@ static bool read_header(struct email_filter *f, const json_t *value, struct cond
 	if (!out->text.fields.len || size > 2 ||
 		(size == 2 && !read_terms(f, json_array_get(value, 1), out)))
 		return false;
-	/* The empty text asks only that the field is there. */
+	/* An empty text only asks whether the field exists. */
 	if (!out->text.term_count) {
 		out->text.terms = ARENA_NEW(&f->call->op->arena, struct slice);
 		out->text.term_count = 1;
@@ -173,7 +173,8 @@ static struct error *read_condition(struct jmap_call *call, void *context, struc
 	return NULL;
 }
 
-/* Moves the operands that read the store to the end, and returns whether the node does. */
+/* Moves the operands that read the store to the end, and returns whether the node reads the
+ * store. */
 static bool order_by_cost(struct jmap_filter *node)
 {
 	struct jmap_filter *lists[2] = {0}, **ends[2] = {&lists[0], &lists[1]};
@@ -284,7 +285,8 @@ bool email_thread_has_keyword(struct email_filter *filter, const struct catalog_
 	return has;
 }
 
-/* Has it a copy in one of the folders, or with `is_listed` false, in another? */
+/* Does the message have a copy in one of the folders or, if `is_listed` is false, in any other
+ * folder? */
 static bool has_copy(
 	const struct condition_value *value, const struct catalog_message *message, bool is_listed)
 {

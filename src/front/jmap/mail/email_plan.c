@@ -112,8 +112,8 @@ static void add_flags_step(struct email_plan *plan, const struct catalog_copy *c
 			copy);
 }
 
-/* The owner's copies all end up alike, so no keyword is lost with a copy. Another user may lack the
- * rights for that, and writes only what changes the Email. */
+/* For the owner, all copies get the same keywords, so that no keyword is lost when a copy is
+ * removed. Another user may lack the rights for that, and writes only what changes the Email. */
 static void plan_keywords(struct email_plan *plan, const struct catalog_message *message,
 	const json_t *merged, json_t *wanted)
 {
@@ -137,7 +137,8 @@ static const struct catalog_copy *next_unwanted(
 	return copy;
 }
 
-/* A move needs no room in the quota, and leaves nothing in the vault. */
+/* Prefers a move to a copy and an expunge, because a move needs no room in the quota, and leaves
+ * nothing in the vault. */
 static struct error *plan_mailboxes(struct email_plan *plan, const struct catalog_message *message,
 	const json_t *present, json_t *wanted)
 {
@@ -213,7 +214,8 @@ struct error *email_plan_destroy(struct email_plan *plan, const char *id)
 	return NULL;
 }
 
-/* Copies and moves take the new flags along, and a copy needs its source. */
+/* Flag changes come first, so that copies and moves carry the new flags. Copies come before moves
+ * and expunges, because a copy needs its source. */
 struct error *email_plan_finish(struct email_plan *plan, struct mail_transaction *transaction)
 {
 	static const enum mail_step_kind order[] = {

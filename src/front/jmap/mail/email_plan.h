@@ -10,7 +10,7 @@ struct email_plan {
 	struct jmap_call *call;
 	const struct catalog *catalog;
 	struct mail_step *steps;
-	struct uid_set *uids; /* of each step */
+	struct uid_set *uids; /* the UIDs of each step */
 	size_t count;
 	bool is_too_large;
 };
@@ -18,7 +18,7 @@ struct email_plan {
 void email_plan_init(
 	struct email_plan *plan, struct jmap_call *call, const struct catalog *catalog);
 
-/* Both fail with a SetError. */
+/* Both functions fail with a SetError. */
 MUST_CHECK struct error *email_plan_update(struct email_plan *plan, const char *id, json_t *patch);
 MUST_CHECK struct error *email_plan_destroy(struct email_plan *plan, const char *id);
 
@@ -30,6 +30,6 @@ MUST_CHECK struct error *email_plan_finish(
 MUST_CHECK struct error *jmap_mailbox_ids_read(
 	struct jmap_call *call, json_t *given, json_t **ret_set);
 
-/* The mailbox, if it exists and the user may know that; else invalidProperties. */
+/* Fails with invalidProperties unless the mailbox exists and the user may know that. */
 MUST_CHECK struct error *jmap_mailbox_id_check(
 	struct jmap_call *call, const char *id, struct mailbox_id *ret_id);

@@ -4,8 +4,8 @@
 #include "front/jmap/mail/methods.h"
 #include "front/jmap/mail/state.h"
 
-/* A folder with less than this share of the account's messages is sorted, rather than picked out
- * of them all. */
+/* If a folder has less than this share of the account's messages, its own messages are sorted,
+ * instead of filtering all of the account's. */
 #define SMALL_FOLDER_SHARE 32
 #define QUERY_CHANGES_MAX 10000
 #define DEADLINE_CHECK_INTERVAL 4096
@@ -17,7 +17,7 @@ struct email_query {
 	struct email_sort sort;
 	bool collapses;
 	struct buf found; /* pointers to messages */
-	size_t wanted;    /* the query may stop when it has so many */
+	size_t wanted;    /* the query may stop when it has found this many */
 	/* A query by date may also stop after this message's position. It may be NULL. */
 	const struct catalog_message *last;
 };
@@ -44,7 +44,7 @@ static size_t found_count(const struct email_query *q)
 	return q->found.len / sizeof(void *);
 }
 
-/* The messages that may match, the oldest first. One may appear twice in a row. */
+/* Returns the messages that may match, the oldest first. A message may appear twice in a row. */
 static const struct catalog_message *const *candidates(struct email_query *q, size_t *ret_count)
 {
 	const struct catalog_message *const *all = catalog_messages(q->catalog, ret_count);
@@ -69,7 +69,7 @@ struct page {
 	size_t count;
 	size_t rejected; /* on all pages so far */
 	bool collapses;
-	uint64_t mark; /* of the threads that have a result */
+	uint64_t mark; /* marks the threads that have a result */
 };
 
 static bool is_collapsed(const struct page *page, const struct catalog_message *message)
@@ -132,7 +132,8 @@ static struct error *collect_once(
 		if (matches == CERTAINLY_NOT)
 			continue;
 
-		/* Pages grow with the false candidates, so the last results take few rounds. */
+		/* The page size grows with the number of rejected candidates, so that the last
+		 * results take few rounds. */
 		const size_t size = MAX_OF(wanted - found_count(q), page.rejected);
 		page.messages[page.count] = message;
 		page.matches[page.count++] = matches;
@@ -142,7 +143,8 @@ static struct error *collect_once(
 	return finish_page(q, &page);
 }
 
-/* A folder is checked for moves only once for each condition, so the repetitions end. */
+/* Repeats the search while messages have moved. The loop ends, because a folder is checked for
+ * moves only once for each condition. */
 static struct error *collect(
 	struct email_query *q, bool is_ascending, bool collapses, size_t wanted)
 {
@@ -174,7 +176,7 @@ static const char *id_at(const struct jmap_results *results, size_t index, struc
 	return space->text;
 }
 
-/* The total of one folder is in its counts. */
+/* The total of a query for one whole folder is known from the folder's counts. */
 static bool has_known_total(const struct email_query *q)
 {
 	return q->filter.folder && q->filter.condition_count == 1;

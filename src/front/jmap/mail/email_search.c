@@ -20,8 +20,8 @@ struct folder_search {
 	struct text_candidate *candidates; /* by UID */
 	size_t candidate_count;
 	struct query_run *run; /* NULL without candidates */
-	/* Copies of the catalog that left the folder before the search ended. It may have missed
-	 * them. */
+	/* The catalog's copies that left the folder before the search ended. The search may have
+	 * missed them. */
 	struct uid_set departed;
 	struct folder_search *next_unchecked;
 };

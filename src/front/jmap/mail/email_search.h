@@ -20,8 +20,9 @@ struct email_text {
 struct email_search {
 	const struct jmap_call *call;
 	const struct catalog *catalog;
-	struct hash_map folders;         /* struct folder_search, by condition and folder */
-	struct folder_search *unchecked; /* those that email_search_check_moves() has not seen */
+	struct hash_map folders; /* struct folder_search, by condition and folder */
+	/* the searches that email_search_check_moves() has not seen */
+	struct folder_search *unchecked;
 	struct {
 		struct folder_search *search;
 		struct text_candidate *candidate;
@@ -30,15 +31,15 @@ struct email_search {
 	size_t page_count;
 };
 
-/* With PERHAPS, the copy has joined the page, which must have room. Ask again after
- * email_search_read_page(). */
+/* If the result is PERHAPS, the copy has been added to the page, which must have room. Ask again
+ * after email_search_read_page(). */
 MUST_CHECK struct error *email_search_ask(struct email_search *all, const struct email_text *text,
 	const struct catalog_copy *copy, enum certainty *ret_has);
 
 MUST_CHECK struct error *email_search_read_page(struct email_search *all);
 
-/* Call it after the last question. If mail has left a searched folder meanwhile, it may have been
- * missed, and *ret_has_moved says that the questions must be asked again. */
+/* Call this after the last email_search_ask(). If mail has left a searched folder meanwhile, it may
+ * have been missed, and *ret_has_moved says that the search must be repeated. */
 MUST_CHECK struct error *email_search_check_moves(struct email_search *all, bool *ret_has_moved);
 
 /* For the code in query/, which works on one folder at a time. */

@@ -10,8 +10,9 @@
 #include "front/jmap/message/methods.h"
 
 #define PLAN_ATTEMPTS 12
-/* So often, a change of existing Emails must find the whole account as it was planned on. Later it
- * needs only its copies, so that a stream of deliveries cannot starve it. */
+/* In this many attempts, a change of existing Emails requires that the whole account is unchanged
+ * since the plan. Later attempts require only the Emails' copies, so that a stream of deliveries
+ * cannot starve the change. */
 #define STRICT_ATTEMPTS 4
 
 /* Fills in the steps. The catalog is current, and is closed before the commit. */
@@ -52,7 +53,7 @@ static bool has_changed(const struct mail_transaction *done)
 	return false;
 }
 
-/* Plans again while another client's change gets in between. */
+/* Plans and commits, and plans again if another client's change intervenes. */
 static struct error *commit(struct jmap_call *call, planner plan, void *context,
 	int strict_attempts, struct mail_transaction *ret_done)
 {
@@ -213,7 +214,7 @@ static struct error *read_received_at(
 		return NULL;
 	if (!jmap_date_parse(given, &seconds, NULL))
 		return jmap_fail_property(call, "receivedAt", "receivedAt must be a UTCDate");
-	/* The store has no dates before 1970, and takes 0 for now. */
+	/* The store has no dates before 1970, and 0 would mean "now". */
 	*date_us = seconds > 0 ? (uint64_t)seconds * US_PER_S : 1;
 	return NULL;
 }

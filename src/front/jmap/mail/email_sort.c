@@ -7,7 +7,7 @@
 #include "front/jmap/mail/methods.h"
 #include "search/query/sort_blocks.h"
 
-/* Longer texts are compared by their beginning, which bounds the memory for each Email. */
+/* Longer texts are compared by this many leading bytes, which bounds the memory for each Email. */
 #define TEXT_KEY_MAX 200
 
 /* In the order of JMAP_EMAIL_SORTS. */

@@ -1,13 +1,13 @@
 #pragma once
 
-/* Finds and adds the Emails of an account, as far as the user may. */
+/* Finds and adds the Emails of an account, within the user's rights. */
 
 #include "front/jmap/core/call.h"
 
 struct jmap_email {
 	bool is_found;
-	/* What all copies share, for the readers in mail/store/mailbox.h. It has no UID or flags.
-	 */
+	/* The data that all copies share, for the readers in mail/store/mailbox.h. The row has no
+	 * UID or flags. */
 	struct message row;
 	json_t *mailbox_ids, *keywords; /* the request owns them */
 };
@@ -18,12 +18,12 @@ MUST_CHECK struct error *jmap_emails_find(struct jmap_call *call, struct account
 	const struct message_id *ids, size_t count, struct jmap_email **ret_emails,
 	const char **ret_state);
 
-/* The ids of all Emails, for a call of Email/get without ids. requestTooLarge if there are too
- * many.
- */
+/* Lists the ids of all Emails, for a call of Email/get without ids. Fails with requestTooLarge if
+ * there are too many. */
 MUST_CHECK struct error *jmap_emails_list(struct jmap_call *call, json_t **ret_ids);
 
-/* The state of Emails in call->account. It fits struct jmap_setter. */
+/* Returns the state of Emails in call->account. This is a `state` function for struct
+ * jmap_setter. */
 MUST_CHECK struct error *jmap_email_state(
 	struct jmap_call *call, void *context, const char **ret_state);
 

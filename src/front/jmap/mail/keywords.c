@@ -7,7 +7,7 @@ static const struct jmap_keyword known[] = {
 	{FLAG_ANSWERED, SLICE_INIT("$answered")},
 	{FLAG_FLAGGED, SLICE_INIT("$flagged")},
 	{FLAG_DRAFT, SLICE_INIT("$draft")},
-	/* Some IMAP clients recognise these only in their registered spelling. */
+	/* Some IMAP clients recognise the following keywords only in their registered spelling. */
 	{0, SLICE_INIT("$Forwarded")},
 	{0, SLICE_INIT("$Junk")},
 	{0, SLICE_INIT("$NotJunk")},

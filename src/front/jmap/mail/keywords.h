@@ -10,13 +10,13 @@ struct jmap_keyword {
 	struct slice name; /* as it is stored */
 };
 
-/* False if it cannot be stored. The name is borrowed. */
+/* Returns false if the keyword cannot be stored. The name is borrowed. */
 bool jmap_keyword_parse(struct slice text, struct jmap_keyword *ret_keyword);
 
-/* Has any visible copy the keyword? */
+/* Does any visible copy have the keyword? */
 bool jmap_has_keyword(const struct catalog_message *message, struct jmap_keyword keyword);
 
-/* New sets of lower-case names: those of one copy, and of all visible copies. */
+/* Both return a new set of lower-case keywords: of one copy, or of all visible copies. */
 json_t *jmap_keywords_of_copy(const struct catalog_copy *copy);
 json_t *jmap_keywords_of(const struct catalog_message *message);
 

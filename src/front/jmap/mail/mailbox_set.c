@@ -15,9 +15,9 @@
 struct edit {
 	struct jmap_call *call;
 	struct jmap_mailboxes list;
-	const struct jmap_mailbox *old; /* NULL: it is new */
+	const struct jmap_mailbox *old; /* NULL: the Mailbox is new */
 	json_t *before, *after;
-	/* What the properties ask for. */
+	/* The following members are what the client's properties ask for. */
 	struct slice path;
 	uint32_t use, sort_order;
 	bool is_subscribed;
@@ -40,7 +40,7 @@ static bool is_changed(const struct edit *e, const char *name)
 	return before != after && !json_equal(before, after);
 }
 
-/* The result is nil if the text is no Mailbox's id. */
+/* The result is nil if the text is not a Mailbox id. */
 static struct mailbox_id id_of(const char *text)
 {
 	struct mailbox_id id;
@@ -229,11 +229,12 @@ static struct error *finish(struct edit *e, struct mailbox_id id, json_t *report
 		jmap_mailbox_find(&e->list, jmap_id_of(JMAP_MAILBOX, id.uuid).text);
 	if (!e->old)
 		jmap_put(report, "id", jmap_id_json(JMAP_MAILBOX, id.uuid));
-	/* Another client has deleted it already. */
+	/* Another client has already deleted the Mailbox. */
 	if (!now)
 		return NULL;
 	TRY(store_metadata(e, now));
-	/* What the patch does not change may be another client's by now. */
+	/* The subscription is written only if the edit concerns it, because another client may have
+	 * changed it meanwhile. */
 	const bool sets_subscription = !e->old || is_changed(e, "isSubscribed") ||
 				       !slice_equal(e->path, e->old->status.path);
 	if (sets_subscription && e->is_subscribed != now->status.is_subscribed)
@@ -321,7 +322,7 @@ static struct error *destroy_one(struct jmap_call *call, void *context, const ch
 	return e.old->status.is_subscribed ? subscribe(&e, e.old->status.path, false) : NULL;
 }
 
-/* Children first, so that one call can destroy a whole subtree. */
+/* Sorts children before their parents, so that one call can destroy a whole subtree. */
 static struct error *order_destroys(struct jmap_call *call, void *context, json_t *ids)
 {
 	AUTO_MAILBOXES list = {0};

@@ -98,7 +98,8 @@ static const char *role_of(const struct jmap_mailbox *mailbox)
 	return mailbox->access.is_inbox ? "inbox" : NULL;
 }
 
-/* The owner sees the names of deleted parents, which keeps siblings' names distinct. */
+/* For the owner, the name includes the names of deleted parents, which keeps the names of siblings
+ * distinct. */
 static struct slice name_of(const struct jmap_mailbox *mailbox, bool is_own)
 {
 	const struct slice path = mailbox->status.path;
@@ -259,7 +260,8 @@ struct error *jmap_mailboxes_read_chosen(
 	return NULL;
 }
 
-/* Another user's state covers the list itself. */
+/* This applies only to the owner, because another user's state covers the list of Mailboxes
+ * itself. */
 bool jmap_mailbox_is_newer(const struct jmap_call *call, const struct jmap_mailbox *mailbox,
 	struct catalog_state state)
 {

@@ -13,18 +13,18 @@ struct jmap_mailbox {
 	struct mailbox_status status;
 	struct access_mailbox access;
 	/* The nearest ancestor that the user may list. IMAP can delete a parent and leave its
-	 * children, so it need not be the direct one. */
+	 * children, so this need not be the direct parent. */
 	const struct jmap_mailbox *parent;
 	bool lacks_direct_parent;
-	uint32_t use;   /* the special use that gives it its role */
+	uint32_t use;   /* the special use from which the role comes */
 	json_t *object; /* without counts */
 };
 
 struct jmap_mailboxes {
 	struct jmap_mailbox *items; /* parents come before their children */
 	size_t count;
-	struct slice prefix; /* of the names under which the user subscribes to them */
-	json_t *objects;     /* theirs, in the same order; the list owns them */
+	struct slice prefix; /* the prefix of the names in the user's subscriptions */
+	json_t *objects;     /* the items' objects, in the same order; the list owns them */
 };
 
 void jmap_mailboxes_done(struct jmap_mailboxes *list);
@@ -34,7 +34,7 @@ void jmap_mailboxes_done(struct jmap_mailboxes *list);
 MUST_CHECK struct error *jmap_mailboxes_read(
 	struct jmap_call *call, struct jmap_mailboxes *ret_list);
 
-/* NULL if there is none. */
+/* Returns NULL if the list has no such Mailbox. */
 const struct jmap_mailbox *jmap_mailbox_find(const struct jmap_mailboxes *list, const char *id);
 
 /* Reads the list after the catalog, so that nothing in it is older than the state, and adds the
@@ -46,12 +46,12 @@ MUST_CHECK struct error *jmap_mailboxes_open(struct jmap_call *call, struct cata
 MUST_CHECK struct error *jmap_mailboxes_read_chosen(
 	struct jmap_call *call, struct mailbox_choice choice, struct jmap_mailboxes *ret_list);
 
-/* Was it created after the state? A client must not see it yet: if it is deleted soon, the changes
- * since that state do not mention it. */
+/* Was the Mailbox created after `state`? A client must not see it yet, because if it is deleted
+ * soon, the changes since that state do not mention it. */
 bool jmap_mailbox_is_newer(const struct jmap_call *call, const struct jmap_mailbox *mailbox,
 	struct catalog_state state);
 
-/* It fits struct jmap_setter. */
+/* This is a `state` function for struct jmap_setter. */
 MUST_CHECK struct error *jmap_mailbox_state(
 	struct jmap_call *call, void *context, const char **ret_state);
 

@@ -9,7 +9,7 @@ extern const struct jmap_capability jmap_mail_capability;
 #define JMAP_EMAIL_SORTS                                                            \
 	"receivedAt size from to subject sentAt hasKeyword allInThreadHaveKeyword " \
 	"someInThreadHaveKeyword"
-/* Each takes steps of one commit. */
+/* The mailboxes of one Email are limited, because each adds steps to a single commit. */
 #define JMAP_MAILBOXES_PER_EMAIL 32
 
 MUST_CHECK struct error *jmap_mailbox_get(struct jmap_call *call);

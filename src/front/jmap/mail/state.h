@@ -29,7 +29,7 @@ struct jmap_delta {
 MUST_CHECK struct error *jmap_delta_find(struct jmap_call *call, const struct catalog *catalog,
 	struct catalog_state now, const char *since, struct jmap_delta *ret_delta);
 
-/* The same for a query state, which is never an intermediate one. */
+/* Like jmap_delta_find(), for a query state, which is never an intermediate state. */
 MUST_CHECK struct error *jmap_delta_find_whole(struct jmap_call *call,
 	const struct catalog *catalog, struct catalog_state now, const char *since,
 	struct jmap_delta *ret_delta);
@@ -37,8 +37,8 @@ MUST_CHECK struct error *jmap_delta_find_whole(struct jmap_call *call,
 /* Adds the ids of a list to `changes`, whatever their number. */
 void jmap_changes_add(struct jmap_changes *changes, char id_kind, struct change_list list);
 
-/* Answers Foo/changes with the next page of one of the delta's lists. The catalog keeps them for
- * the following page. Afterwards the delta's lists are no longer valid. */
+/* Answers Foo/changes with the next page of one of the delta's lists. The catalog keeps the lists
+ * for the following page. Afterwards the delta's lists are no longer valid. */
 void jmap_delta_reply(struct jmap_call *call, struct catalog *catalog,
 	const struct jmap_delta *delta, char id_kind, struct change_list list,
 	struct jmap_changes *changes);

@@ -1,6 +1,7 @@
 #pragma once
 
-/* Splits the text of a search into what must each be found (RFC 8621 section 4.4.1). Pure. */
+/* Splits the text of a search into terms, each of which must be found (RFC 8621 section 4.4.1). It
+ * does no I/O. */
 
 #include "base/arena.h"
 

@@ -26,7 +26,8 @@ static struct slice name_of(struct arena *arena, const struct mime_part *mime)
 	return name.len ? name : parameter_text(arena, mime->parameters, SLICE("name*"));
 }
 
-/* The scanner calls an attached message that it does not open application/octet-stream. */
+/* The MIME scanner reports an attached message that it does not open as application/octet-stream,
+ * so the declared type is read again. */
 static struct slice type_of(struct arena *arena, struct slice message, const struct mime_part *mime)
 {
 	struct mime_part declared = {0};
@@ -66,7 +67,8 @@ static void read_part(struct arena *arena, struct body *body, const struct mime_
 
 /* ---- The lists ---- */
 
-/* The multipart whose children are being sorted. A NULL list takes no further parts of it. */
+/* The multipart whose children are being sorted. A NULL list takes no further parts of this
+ * multipart. */
 struct level {
 	struct slice type;
 	bool is_in_alternative;
@@ -112,7 +114,8 @@ static void sort_shown(struct level *level, const struct body_part *part)
 		add(level->attachments, part);
 }
 
-/* If an alternative added nothing to `to`, it gets what was added to `from`. */
+/* If an alternative added nothing to `to`, the parts that it added to `from` are added to `to` as
+ * well. */
 static void fill_in(
 	struct part_list *to, size_t to_before, const struct part_list *from, size_t from_before)
 {

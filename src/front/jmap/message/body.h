@@ -1,7 +1,7 @@
 #pragma once
 
 /* The parts of a message as JMAP sees them, and which of them are its text, its HTML and its
- * attachments (RFC 8621 section 4.1.4). Pure. */
+ * attachments (RFC 8621 section 4.1.4). It does no I/O. */
 
 #include "format/mime.h"
 

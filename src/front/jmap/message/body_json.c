@@ -48,7 +48,7 @@ static json_t *language_json(struct rendering *r, struct slice value)
 	return tags;
 }
 
-/* A long URI is folded anywhere (RFC 2557 section 4.4.2). */
+/* White space is removed, because a long URI may be folded anywhere (RFC 2557 section 4.4.2). */
 static json_t *location_json(struct rendering *r, struct slice value)
 {
 	struct buf uri = buf_in(r->arena);
@@ -143,7 +143,7 @@ static bool has_charset_problem(struct slice label, struct slice bytes, struct s
 	return slice_find(text, SLICE("\uFFFD")) < text.len;
 }
 
-/* With LF for CRLF, and at most `most` bytes. */
+/* Replaces CRLF by LF, and returns at most `most` bytes. */
 static struct slice with_plain_lines(struct arena *arena, struct slice text, size_t most)
 {
 	struct byte_writer plain = writer_in(arena, MIN_OF(text.len, most) + 1);
@@ -153,7 +153,8 @@ static struct slice with_plain_lines(struct arena *arena, struct slice text, siz
 	return written(&plain);
 }
 
-/* Where the tag begins that the end of the HTML is in; its length if there is none. */
+/* Returns the start of the unclosed tag at the end of the HTML, or the HTML's length if there is
+ * none. */
 static size_t open_tag_start(struct slice html)
 {
 	size_t start = html.len;
@@ -176,7 +177,7 @@ static size_t open_tag_start(struct slice html)
 	return start;
 }
 
-/* The text is longer than `most`. */
+/* The text must be longer than `most`. */
 static struct slice truncated(struct slice text, size_t most, bool is_html)
 {
 	text = slice_truncate_utf8(text, most);

@@ -1,6 +1,6 @@
 #pragma once
 
-/* EmailBodyPart and EmailBodyValue objects. Pure. */
+/* Builds EmailBodyPart and EmailBodyValue objects. It does no I/O. */
 
 #include "front/jmap/message/body.h"
 #include "front/jmap/message/header_json.h"
@@ -11,7 +11,7 @@ struct body_view {
 	struct rendering *rendering;
 	const struct selection *selection;
 	const struct body *body;
-	const char *blob_id;            /* of the message */
+	const char *blob_id;            /* the message's blob id */
 	const struct abridged *content; /* what the body was read from */
 };
 

@@ -7,7 +7,8 @@
 struct error *jmap_email_create(
 	struct jmap_call *call, void *context, json_t *object, json_t *report)
 {
-	/* With an arena of its own, memory does not grow with the number of creations. */
+	/* The message has its own arena, so that memory does not grow with the number of
+	 * creations. */
 	struct arena arena = {0};
 	struct buf message = buf_in(&arena);
 	struct error *err = draft_compose(call, object, jmap_blob_find, &message);

@@ -51,7 +51,8 @@ static struct error *write_property(
 
 /* ---- From textBody, htmlBody and attachments to a structure ---- */
 
-/* A copy that may be changed, and that errors can trace to the client's part. */
+/* Returns a copy of the part that may be changed, and records its path, so that errors can name the
+ * client's part. */
 static json_t *listed_copy(struct draft *draft, json_t *list, const char *name, size_t index)
 {
 	json_t *part = json_array_get(list, index);
@@ -61,7 +62,8 @@ static json_t *listed_copy(struct draft *draft, json_t *list, const char *name, 
 	return part;
 }
 
-/* NULL if the part has none. `field` is the header field that can give it instead. */
+/* Returns the part's value for `property`, or NULL. `field` is the header field that can give the
+ * value instead. */
 static const json_t *given_value(json_t *part, const char *property, struct slice field)
 {
 	const char *name;
@@ -77,7 +79,7 @@ static const json_t *given_value(json_t *part, const char *property, struct slic
 	return NULL;
 }
 
-/* textBody or htmlBody. *ret_part is NULL without it. */
+/* Reads textBody or htmlBody. *ret_part is NULL if the property is absent. */
 static struct error *read_body(struct draft *draft, const json_t *email, const char *name,
 	const char *type, json_t **ret_part)
 {
@@ -98,7 +100,7 @@ static struct error *read_body(struct draft *draft, const json_t *email, const c
 	return NULL;
 }
 
-/* `first`, which may be NULL, and the other parts. One part alone needs no multipart. */
+/* Combines `first`, which may be NULL, and the other parts. A single part needs no multipart. */
 static json_t *combine(struct draft *draft, const char *type, json_t *first, json_t *others)
 {
 	if (!json_array_size(others))
@@ -108,7 +110,7 @@ static json_t *combine(struct draft *draft, const char *type, json_t *first, jso
 	return jmap_keep(draft->call, json_pack("{ss sO}", "type", type, "subParts", others));
 }
 
-/* A part that the HTML can refer to stands beside it, unless it is meant to be saved. */
+/* A part that the HTML can refer to goes into `related`, unless its disposition is "attachment". */
 static void sort_attachment(json_t *part, bool has_html, json_t *related, json_t *attached)
 {
 	const json_t *disposition = given_value(part, "disposition", SLICE("Content-Disposition"));

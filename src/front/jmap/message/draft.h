@@ -10,6 +10,6 @@ typedef struct error *(*blob_finder)(struct jmap_call *call, struct account_id a
 	const char *blob_id, struct jmap_blob *ret_blob);
 
 /* Fails with invalidProperties, blobNotFound or tooLarge. `out` must be in an arena other than the
- * operation's. It leaves mailboxIds, keywords and receivedAt to the caller. */
+ * operation's. The call leaves mailboxIds, keywords and receivedAt to the caller. */
 MUST_CHECK struct error *draft_compose(
 	struct jmap_call *call, json_t *email, blob_finder find, struct buf *out);

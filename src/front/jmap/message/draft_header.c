@@ -80,7 +80,7 @@ static struct slice safe_address(struct arena *arena, struct slice email)
 	return buf_as_slice(&quoted);
 }
 
-/* An object with the member `required`, and possibly a name. */
+/* Is this an object with the member `required`, an optional name, and nothing else? */
 static bool is_named_object(const json_t *object, const char *required)
 {
 	const json_t *name = json_object_get(object, "name");
@@ -205,7 +205,7 @@ struct error *draft_write_field(struct draft *draft, struct draft_header *header
 {
 	const size_t start = draft->out->len;
 	TRY(draft_claim_field(draft, header, name, property->field));
-	/* With a long name, each of many values would repeat it. */
+	/* The field name's length is limited, because each of many values repeats the name. */
 	bool is_valid = property->field.len <= 100 &&
 			(property->is_all ? json_is_array(value)
 					  : write_value(draft->out, property, value));

@@ -46,7 +46,8 @@ bool draft_is_language(struct slice tag)
 	return is_valid;
 }
 
-/* Some senders use a file name with spaces, and their HTML refers to it. */
+/* Spaces are allowed, because some senders use a file name with spaces as the cid, and their HTML
+ * refers to it. */
 bool draft_is_cid(struct slice text)
 {
 	struct slice word;
@@ -76,7 +77,7 @@ static struct error *write_language(
 	return NULL;
 }
 
-/* cid or location. */
+/* Writes the property "cid" or "location" as its header field. */
 static struct error *write_reference(
 	struct draft *draft, struct draft_header *header, const char *name, const json_t *value)
 {
@@ -185,7 +186,7 @@ static struct error *write_leaf(struct draft *draft, const json_t *part, struct 
 	if (part_id) {
 		struct slice text = json_slice(
 			json_object_get(json_object_get(draft->values, part_id), "value"));
-		/* Several parts may repeat one value. */
+		/* The total text is limited, because several parts may repeat one body value. */
 		draft->text_bytes += text.len;
 		if (draft->text_bytes <= jmap_limits.request_bytes)
 			write_text(draft, type, text);

@@ -27,7 +27,7 @@ struct draft {
 
 /* The header of the message or of a part. */
 struct draft_header {
-	const char *path; /* of its object, for errors; NULL for the Email */
+	const char *path; /* the path of the header's object, for errors; NULL for the Email */
 	json_t *fields;   /* the names that have been written, in lower case, as keys */
 };
 
@@ -44,21 +44,23 @@ MUST_CHECK struct error *draft_claim_field(
 MUST_CHECK struct error *draft_write_field(struct draft *draft, struct draft_header *header,
 	const char *name, const struct header_property *property, const json_t *value);
 
-/* Can it stand between angle brackets, or as a word of its own? */
+/* Can the text stand between angle brackets, or as a word of its own? */
 bool draft_is_word(struct slice text);
 bool draft_is_cid(struct slice text);
 bool draft_is_language(struct slice tag);
 
-/* Writes an EmailBodyPart. `header` is that of the message for the root part, and else new. */
+/* Writes an EmailBodyPart. `header` is that of the message for the root part, and a new header
+ * otherwise. */
 MUST_CHECK struct error *draft_write_part(
 	struct draft *draft, struct draft_header *header, json_t *part, unsigned depth);
 
 /* Email/get describes an attachment as its sender did, however badly, and a client that forwards it
- * gives that back. This changes or removes the values of a part that cannot be written. */
+ * sends that description back. This function changes or removes the values of a part that cannot be
+ * written. */
 void draft_mend_attachment(json_t *part);
 
 /* Writes Content-Type and Content-Disposition, and returns the type in lower case. `boundary` is
- * NULL unless it is a multipart. */
+ * NULL unless the part is a multipart. */
 MUST_CHECK struct error *draft_write_type(struct draft *draft, struct draft_header *header,
 	json_t *part, const char *boundary, struct slice *ret_type);
 

@@ -4,7 +4,7 @@
 
 #include "front/jmap/message/body_json.h"
 
-/* For all Emails in one response. */
+/* The limit applies to all Emails of one response together. */
 #define RESPONSE_BYTES_MAX ((int64_t)MIB(128))
 
 static json_t *metadata_json(const struct jmap_email *email, unsigned kind)

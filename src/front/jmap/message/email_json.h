@@ -9,13 +9,14 @@
 
 /* The members that the selection does not need may be empty. */
 struct email_source {
-	const struct jmap_email *stored; /* NULL: it is a parsed blob */
+	const struct jmap_email *stored; /* NULL: the Email is a parsed blob */
 	const char *blob_id;
-	struct slice header; /* or its list fields */
+	struct slice header; /* the whole header, or only its list fields */
 	struct abridged content;
 	struct message_summary details;
 };
 
-/* requestTooLarge if the response outgrows its memory. The caller must release the object. */
+/* Fails with requestTooLarge if the response needs too much memory. The caller must release the
+ * object. */
 MUST_CHECK struct error *email_render(struct jmap_call *call, const struct selection *selection,
 	const struct email_source *source, json_t **ret_email);

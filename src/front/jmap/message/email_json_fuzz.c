@@ -1,5 +1,5 @@
-/* Any bytes are a message. Its Email is valid JSON, its body values keep their limit, each of its
- * leaves is in some list, and its snippet has no markup but the marks. */
+/* Takes any bytes as a message. Checks that its Email is valid JSON, that body values keep their
+ * limit, that each leaf part is in some list, and that the snippet has no markup except <mark>. */
 
 #include <assert.h>
 

@@ -9,7 +9,7 @@
 #include "format/date.h"
 #include "format/text/encoded_word.h"
 
-#define PARSED_BYTES_MAX MIB(1) /* of one field; the Raw form has the rest */
+#define PARSED_BYTES_MAX MIB(1) /* per field; only the Raw form has the rest */
 
 json_t *rendered_text(struct rendering *r, struct slice text)
 {
@@ -168,7 +168,8 @@ static size_t closing(struct slice text, size_t at)
 	return at;
 }
 
-/* What stands in angle brackets outside comments, without white space. Null if nothing does. */
+/* Returns the texts in angle brackets outside comments, without white space, or null if there are
+ * none. */
 static json_t *bracketed_json(struct rendering *r, struct slice value)
 {
 	json_t *items = json_array();
@@ -230,7 +231,7 @@ static json_t *form_json(struct rendering *r, struct slice value, enum header_fo
 
 json_t *header_value_json(struct rendering *r, struct slice value, enum header_form form)
 {
-	/* Charging what is parsed also bounds the time. */
+	/* Parsed bytes are charged to the budget too, which also bounds the time. */
 	if (!rendering_spend(r, form == FORM_RAW ? 0 : MIN_OF(value.len, PARSED_BYTES_MAX)))
 		return json_null();
 	struct arena_mark mark = arena_mark(r->arena);

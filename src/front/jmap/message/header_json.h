@@ -1,6 +1,6 @@
 #pragma once
 
-/* Header fields as JSON, in the forms of RFC 8621 section 4.1.2. Pure. */
+/* Renders header fields as JSON, in the forms of RFC 8621 section 4.1.2. It does no I/O. */
 
 #include "format/header.h"
 #include "front/jmap/core/json.h"
@@ -8,21 +8,21 @@
 
 #define HEADER_FIELDS_MAX 10000 /* later fields are ignored */
 
-/* Where JSON is made. Once the budget is spent, what is made is incomplete and must be discarded.
- */
+/* The context for building JSON. Once the budget is spent, the result is incomplete and must be
+ * discarded. */
 struct rendering {
 	struct arena *arena; /* for temporary data */
-	int64_t bytes_left;  /* of memory for JSON values, as an estimate */
+	int64_t bytes_left;  /* the estimated memory left for JSON values */
 };
 
-/* Charges one value with so much text. Returns false if the budget is spent. */
+/* Charges one value with `text_bytes` of text. Returns false if the budget is spent. */
 static inline bool rendering_spend(struct rendering *r, size_t text_bytes)
 {
 	r->bytes_left -= (int64_t)text_bytes + 160;
 	return r->bytes_left >= 0;
 }
 
-/* A string, which is charged. */
+/* Makes a JSON string, and charges it to the budget. */
 json_t *rendered_text(struct rendering *r, struct slice text);
 
 struct header_fields {
@@ -44,5 +44,5 @@ json_t *header_value_json(struct rendering *r, struct slice value, enum header_f
 /* A value in the Text form. */
 struct slice header_text(struct arena *arena, struct slice value);
 
-/* Can it be the local part or the domain of an address without quotes? */
+/* Can the text be the local part or the domain of an address without quotes? */
 bool is_address_atom(struct slice text);

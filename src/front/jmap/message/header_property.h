@@ -1,6 +1,6 @@
 #pragma once
 
-/* The properties that stand for header fields (RFC 8621 section 4.1.3). Pure. */
+/* The properties that stand for header fields (RFC 8621 section 4.1.3). This module does no I/O. */
 
 #include "base/slice.h"
 
@@ -20,7 +20,7 @@ struct header_property {
 	bool is_all;
 };
 
-/* Reads "header:NAME[:asFORM][:all]", and for an Email also a name such as "subject". False if it
- * is neither, or if the field does not allow the form. */
+/* Reads "header:NAME[:asFORM][:all]", and for an Email also a name such as "subject". Returns false
+ * if the name is neither, or if the field does not allow the form. */
 bool header_property_parse(
 	const char *name, bool is_of_email, struct header_property *ret_property);

@@ -136,7 +136,8 @@ static bool has_match(struct arena *arena, struct highlight_terms terms, struct 
 	return has;
 }
 
-/* Whole words before the match, in at most CONTEXT_BYTES when they are escaped. */
+/* Returns the start of the whole words before the match that fit into CONTEXT_BYTES when
+ * escaped. */
 static size_t context_start(struct slice text, size_t match)
 {
 	size_t start = match, written = 0;

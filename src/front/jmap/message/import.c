@@ -37,7 +37,8 @@ static uint64_t received_at_us(struct arena *arena, struct slice content)
 	return (uint64_t)date.seconds * US_PER_S;
 }
 
-/* In a binary part, an LF is data. */
+/* Line ends are not converted if the message has a binary part other than text, in which an LF is
+ * data. */
 static struct slice with_proper_lines(struct arena *arena, struct slice content)
 {
 	const struct mime_part *root = mime_scan(arena, content);

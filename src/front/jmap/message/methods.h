@@ -21,6 +21,6 @@ static inline uint64_t jmap_attachment_bytes_max(void)
 	return jmap_limits.upload_bytes / 10 * 7;
 }
 
-/* Creation in Email/set. It fits struct jmap_setter, and does not use the context. */
+/* The `create` function of Email/set, for struct jmap_setter. It does not use the context. */
 MUST_CHECK struct error *jmap_email_create(
 	struct jmap_call *call, void *context, json_t *object, json_t *report);

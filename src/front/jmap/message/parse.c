@@ -13,7 +13,8 @@ static struct error *render_blob(struct jmap_call *call, const struct selection 
 {
 	struct email_source source = {.blob_id = blob->id};
 	TRY(jmap_blob_load(call, blob, &source.content.bytes));
-	/* The parts of a message that is nested deeper could have no blob ids. */
+	/* A message at the maximum depth is not parsed, because its parts could have no blob
+	 * ids. */
 	if (blob->parsed.step_count == JMAP_BLOB_STEPS_MAX ||
 		!looks_like_message(source.content.bytes))
 		return NULL;

@@ -6,7 +6,7 @@
 
 #define PROPERTIES_MAX 200
 
-/* Both end with NULL, at the place of the header properties. */
+/* Both tables end with NULL, at the index of the header properties. */
 static const char *const email_names[] = {
 	[EMAIL_ID] = "id",
 	[EMAIL_BLOB_ID] = "blobId",

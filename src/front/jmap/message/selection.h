@@ -5,7 +5,7 @@
 #include "front/jmap/core/call.h"
 #include "front/jmap/message/header_property.h"
 
-/* In the order of what has to be read for them. */
+/* The properties are ordered by how much must be read for them. */
 enum email_property {
 	EMAIL_ID,
 	EMAIL_BLOB_ID,
@@ -56,7 +56,7 @@ struct selection {
 	struct properties email, part;
 	bool fetches_text, fetches_html, fetches_all;
 	uint64_t value_bytes_max; /* 0: no limit */
-	/* What the properties are made from. */
+	/* The data that the selected properties need. */
 	bool needs_details, needs_list_fields, needs_header, needs_body;
 };
 

@@ -9,7 +9,7 @@
 #include "front/jmap/message/methods.h"
 #include "front/jmap/message/stored.h"
 
-#define TERMS_MAX 100 /* further ones are not marked */
+#define TERMS_MAX 100 /* further terms are not marked */
 #define SUBJECT_BYTES_MAX KIB(4)
 
 struct snippet_terms {
@@ -42,7 +42,7 @@ static void add_terms(struct arena *arena, struct highlight_terms *terms, struct
 	}
 }
 
-/* What must be absent is not marked. */
+/* Terms under a negation are not marked, because they must be absent. */
 static void collect_terms(struct arena *arena, const struct jmap_filter *filter, bool is_negated,
 	struct snippet_terms *terms)
 {

@@ -8,7 +8,7 @@
 
 struct stored_emails {
 	const struct jmap_email **items;
-	struct message_details *details; /* of each item */
+	struct message_details *details; /* one for each item */
 	size_t count;
 	json_t *not_found; /* the request owns it */
 	const char *state;
@@ -17,11 +17,11 @@ struct stored_emails {
 MUST_CHECK struct error *stored_emails_find(struct jmap_call *call, const json_t *ids,
 	const struct selection *selection, struct stored_emails *ret_emails);
 
-/* Adds those to the cursor whose content stored_email_load() will read. */
+/* Adds the Emails whose content stored_email_load() will read to the read-ahead cursor. */
 void stored_emails_read_ahead(const struct stored_emails *emails, const struct selection *selection,
 	struct read_ahead *ahead);
 
-/* Leaves blob_id to the caller, who may release what this allocates. */
+/* The caller sets blob_id, and may release what this allocates. */
 MUST_CHECK struct error *stored_email_load(struct jmap_call *call,
 	const struct selection *selection, const struct stored_emails *emails, size_t index,
 	struct email_source *ret_source);

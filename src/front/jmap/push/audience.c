@@ -1,5 +1,6 @@
-/* Implements front/jmap/push/audience.h. A group has no list of its members' accounts, so they are
- * picked out of all subscribers. That is done only when a folder that they can see has changed. */
+/* Implements front/jmap/push/audience.h. A group has no list of its members' accounts, so the
+ * members are picked out of all subscribers. That is done only when a folder that the group can see
+ * has changed. */
 
 #include "front/jmap/push/audience.h"
 
@@ -84,7 +85,8 @@ static struct error *read_folder(struct op *op, const struct mailbox_status *fol
 	return NULL;
 }
 
-/* If the groups cannot be read, the user's own round retries and reports that. */
+/* If the groups cannot be read, the user counts as a member. The user's own round then retries, and
+ * reports the error. */
 static bool may_be_member(struct op *op, struct accounts *accounts, struct account_id user,
 	const struct sharing *sharing)
 {
@@ -104,7 +106,8 @@ struct error *audiences_find(struct op *op, struct audiences *audiences,
 	struct mailbox_list list = {0};
 	struct sharing sharing = {0};
 	struct buf subscribers = buf_in(&op->arena);
-	/* This node made the change. Another node that changes the rights notifies by itself. */
+	/* The cached head suffices, because this node made the change. Another node that changes
+	 * the rights sends its own notifications. */
 	OP_MODE(op, accepts_cached_head, true);
 	struct error *err = mailbox_list(op, service->store, owner, &list);
 	if (err && err->kind != ERR_NOT_FOUND)

@@ -49,7 +49,7 @@ static bool find_span(
 	       slice_parse_u64(until, ret_until) && *ret_since <= *ret_until;
 }
 
-/* Where the log cannot tell, the answer is yes. */
+/* If the log cannot tell, the account counts as having new mail. */
 static struct error *has_new_mail(struct op *op, const struct jmap_user *user,
 	struct account_id account, struct slice before, struct slice now, bool *ret_has)
 {

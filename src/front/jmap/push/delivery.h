@@ -7,7 +7,7 @@
 
 #define EMAIL_DELIVERY "EmailDelivery"
 
-/* `now` comes from push_read_states(), where this state equals that of Email. Each account without
- * new mail since `before` gets its earlier state back. `before` may be NULL. */
+/* `now` comes from push_read_states(), where the EmailDelivery state equals the Email state. Each
+ * account without new mail since `before` gets its earlier state back. `before` may be NULL. */
 MUST_CHECK struct error *push_keep_delivery_states(
 	struct op *op, const struct jmap_user *user, const json_t *before, json_t *now);

@@ -45,7 +45,8 @@ static enum step report(struct op *op, struct session *session)
 	return STEP_DONE;
 }
 
-/* The head leaves at the end of this step: a client that has it misses no later change. */
+/* The response head is sent at the end of this step, so a client that has received it misses no
+ * later change. */
 static enum step greet(struct op *op, struct session *session)
 {
 	if (!push_stream_sign_in(session))

@@ -105,7 +105,7 @@ static struct error *read_keys(
 		"p256dh must be an uncompressed P-256 point and auth 16 bytes, both in base64url");
 }
 
-/* The properties that can change. An expiry that the server has chosen is reported. */
+/* Reads the properties that can change. An expiry that the server has chosen is reported. */
 static struct error *read_terms(
 	struct jmap_call *call, json_t *object, struct push_subscription *row, json_t *report)
 {

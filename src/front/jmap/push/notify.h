@@ -19,10 +19,11 @@ struct notifier {
 
 struct notify_round {
 	struct account_id user;
-	struct buf unverified; /* struct uuid: whose codes are to be sent; those that were are
-				  removed */
+	/* struct uuid: the subscriptions whose verification codes must be sent; each is removed
+	 * once its code is sent */
+	struct buf unverified;
 	bool must_retry;
-	uint64_t pause_s; /* a push service has asked for it */
+	uint64_t pause_s; /* the pause that a push service has asked for */
 };
 
 void notifier_init(struct notifier *notifier, const struct jmap_service *service,
@@ -33,6 +34,6 @@ void notifier_done(struct notifier *notifier);
 MUST_CHECK struct error *notifier_subscriptions(struct op *op, struct notifier *notifier,
 	struct account_id user, struct subscription **ret_all, size_t *ret_count);
 
-/* Sends each subscription of the user what it has not been told. */
+/* Sends each of the user's subscriptions the changes that it has not been sent yet. */
 MUST_CHECK struct error *notifier_run(
 	struct op *op, struct notifier *notifier, struct notify_round *round);

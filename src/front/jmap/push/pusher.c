@@ -27,12 +27,12 @@
 enum job_kind { JOB_AUDIENCE, JOB_NOTIFY, JOB_KINDS };
 
 struct job {
-	struct due_entry due; /* first; in the queue unless the job runs */
+	struct due_entry due; /* must be first; in the queue unless the job is running */
 	enum job_kind kind;
 	struct account_id account;
 	bool is_running;
-	uint64_t wanted_ns; /* of its next run */
-	uint64_t paused_ns; /* it does not run before */
+	uint64_t wanted_ns; /* the time of the job's next run */
+	uint64_t paused_ns; /* the job does not run before this time */
 	unsigned attempts;
 	struct buf unverified; /* as in struct notify_round */
 };
@@ -45,7 +45,7 @@ struct jmap_pusher {
 	size_t thread_count;
 	struct mutex lock;
 	struct condition changed;
-	/* Under lock */
+	/* The lock guards the following members. */
 	struct hash_map jobs[JOB_KINDS]; /* by account */
 	struct due_queue queue;
 	struct hash_map creations; /* a uint64_t by user, since creations_ns */
@@ -86,7 +86,7 @@ static void free_job(void *value)
 	free(job);
 }
 
-/* NULL: the pusher stops. */
+/* Returns NULL if the pusher is stopping. */
 static struct job *begin_job(struct jmap_pusher *pusher, struct notify_round *ret_round)
 {
 	AUTO_LOCK(&pusher->lock);

@@ -10,7 +10,7 @@ MUST_CHECK struct error *push_read_states(struct op *op, const struct jmap_servi
 	const struct jmap_user *user, const struct account_id *accounts, size_t count,
 	json_t **ret_states);
 
-/* The same for all accounts of the user. */
+/* Like push_read_states(), for all accounts of the user. */
 MUST_CHECK struct error *push_read_all_states(struct op *op, const struct jmap_service *service,
 	const struct jmap_user *user, json_t **ret_states);
 
@@ -21,7 +21,7 @@ json_t *push_changed_states(const json_t *before, json_t *now, const json_t *typ
 /* A StateChange object (RFC 8620 section 7.1). */
 json_t *push_state_change(json_t *changed);
 
-/* Is it null, absent or a short array of short strings? */
+/* Is `types` null, absent or a short array of short strings? */
 bool push_is_type_list(const json_t *types);
 
 /* Compact JSON with sorted keys, in the arena. */

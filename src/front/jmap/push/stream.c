@@ -24,7 +24,7 @@ METRIC_COUNTER(events, "jmap_push_events_total", "State changes sent to push con
  * least this often. */
 #define READ_ALL_NS (30 * NS_PER_S)
 
-/* Keepalives count as activity, so this is never reached. */
+/* This timeout is never reached, because keepalives count as activity. */
 const uint64_t push_idle_timeout_ms = 3600000;
 
 static struct slice copy(struct slice text)
@@ -129,8 +129,9 @@ static const char *name_of(struct op *op, json_t *states, const json_t *types)
 	return base64url_encode(&op->arena, slice_of(digest, STATE_BYTES));
 }
 
-/* The accounts are watched before they are read, so that no change falls between the two. The name
- * does not depend on this connection's history, so that another can resume from it. */
+/* The accounts are watched before they are read, so that no change falls between the two.
+ * *ret_name, the push state, does not depend on this connection's history, so another connection
+ * can resume from it. */
 static struct error *read_states(
 	struct op *op, struct session *session, json_t **ret_states, const char **ret_name)
 {
@@ -183,8 +184,8 @@ static struct error *is_unchanged(struct op *op, struct session *session, bool *
 	return NULL;
 }
 
-/* A client that resumes from any other push state than the current one gets all states. So does one
- * whose first look failed, since it may have missed a change meanwhile. */
+/* A client that resumes from any other push state than the current one gets all states. So does a
+ * client whose first read of the states failed, because it may have missed a change meanwhile. */
 static bool starts_from(const struct push_stream *stream, const char *state)
 {
 	if (stream->known)

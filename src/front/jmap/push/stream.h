@@ -7,7 +7,7 @@
 #include "front/jmap/jmap.h"
 #include "net/session/handover.h"
 
-/* An idle connection gets something this often, so that a dead client is noticed. */
+/* An idle connection gets a keepalive this often, so that a dead client is noticed. */
 #define PUSH_KEEPALIVE_S 240
 
 /* The context of the session, on the heap. */
@@ -26,10 +26,10 @@ struct push_stream {
 	struct account_id *watched;
 	size_t watched_count;
 	uint64_t read_ns; /* when the states of all accounts were last read */
-	bool has_failed;  /* the last look at the states failed */
+	bool has_failed;  /* the last read of the states failed */
 	uint64_t sent_ns; /* when the last event or keepalive was written */
 
-	/* EventSource */
+	/* The following members are for EventSource. */
 	uint64_t ping_s; /* 0: no pings */
 	bool closes_after_state;
 };
@@ -50,7 +50,7 @@ extern const struct protocol push_websocket_protocol;
 
 extern const uint64_t push_idle_timeout_ms;
 
-/* False: the user has too many connections, and the response has been written. */
+/* Returns false, after writing the response, if the user has too many connections. */
 MUST_CHECK bool push_stream_sign_in(struct session *session);
 
 /* Writes the head of the response. */
@@ -63,13 +63,13 @@ json_t *push_stream_poll(struct op *op, struct session *session, const char **re
 /* Stops watching, and forgets the states. */
 void push_stream_reset(struct session *session);
 
-/* Has nothing been sent for so long? */
+/* Has nothing been sent for `seconds`? */
 bool push_stream_is_quiet(const struct push_stream *stream, uint64_t seconds);
 
-/* Sets the next wake-up, at most so long after the last thing sent. */
+/* Sets the next wake-up to at most `seconds` after the last write. */
 void push_stream_sleep(struct session *session, uint64_t seconds);
 
 bool push_stream_has_expired(const struct push_stream *stream);
 
-/* The last step. */
+/* The last step of a session. */
 void push_stream_closed(struct op *op, struct session *session);

@@ -16,7 +16,8 @@ struct subscription {
 MUST_CHECK struct error *subscriptions_read(struct op *op, struct engine *engine,
 	struct account_id user, struct subscription **ret_all, size_t *ret_count);
 
-/* These two write one row each. Neither brings back a subscription that was deleted meanwhile. */
+/* These two functions write one row each. Neither brings back a subscription that was deleted
+ * meanwhile. */
 MUST_CHECK struct error *subscription_save(
 	struct op *op, struct engine *engine, struct subscription *subscription);
 MUST_CHECK struct error *subscription_save_sent(struct op *op, struct engine *engine,

@@ -25,7 +25,7 @@ static struct error *failure(struct op *op, const char *what)
 	return op_fail(op, ERR_INTERNAL, "OpenSSL cannot %s", what);
 }
 
-/* NULL unless the point is on the curve. */
+/* Returns NULL unless the point is on the curve. */
 static EVP_PKEY *key_of_point(struct slice point)
 {
 	char group[] = "P-256";
@@ -152,7 +152,7 @@ struct error *webpush_encrypt(
 	return err;
 }
 
-/* ES256: the two numbers side by side (RFC 7518 3.4). */
+/* An ES256 signature is the two numbers R and S, concatenated (RFC 7518 3.4). */
 static bool sign(EVP_PKEY *key, const char *text, uint8_t ret_signature[static 2 * NUMBER_BYTES])
 {
 	uint8_t der[80];

@@ -26,7 +26,7 @@ MUST_CHECK struct error *webpush_point(struct op *op, EVP_PKEY *key, struct slic
 MUST_CHECK struct error *webpush_encrypt(
 	struct op *op, struct webpush_keys to, struct slice plain, struct slice *ret_body);
 
-/* The same with a given key and salt, which must never be used twice. */
+/* Like webpush_encrypt(), with a given key and salt, which must never be used twice. */
 MUST_CHECK struct error *webpush_encrypt_with(struct op *op, struct webpush_keys to, EVP_PKEY *key,
 	struct slice salt, struct slice plain, struct slice *ret_body);
 

@@ -49,7 +49,8 @@ static ssize_t write_output(
 
 static void close_with(struct websocket *socket, uint16_t code)
 {
-	(void)wslay_event_queue_close(socket->frames, code, NULL, 0); /* fails if one is queued */
+	/* fails if a close is already queued */
+	(void)wslay_event_queue_close(socket->frames, code, NULL, 0);
 	socket->is_closing = true;
 }
 

@@ -1,4 +1,5 @@
-/* Quota (RFC 9425). The state holds the four numbers, so changes need no journal. */
+/* Quota (RFC 9425). The state string holds the usage and the limit of both resources, so changes
+ * need no journal. */
 
 #include "users/access/quota.h"
 
@@ -7,10 +8,10 @@
 
 enum { OCTETS, COUNT, RESOURCES };
 
-/* Also the ids. */
+/* The resource names are also the ids of the Quota objects. */
 static const char *const resource_names[RESOURCES] = {"octets", "count"};
 
-/* Both are 0 if there is no limit, and so no object. */
+/* Both are 0 if the resource has no limit, and therefore no Quota object. */
 struct usage {
 	uint64_t used, limit;
 };

@@ -196,7 +196,7 @@ static void report_activity(struct jmap_call *call, struct uuid script, bool is_
 	jmap_put(jmap_member(updated, id.text), "isActive", json_boolean(is_active));
 }
 
-/* A nil id deactivates. */
+/* A nil id deactivates the active script. */
 static struct error *activate(struct jmap_call *call, struct uuid id)
 {
 	struct script_edit edit = {.kind = SCRIPT_ACTIVATE, .id = id};
@@ -236,7 +236,8 @@ static struct error *set(struct jmap_call *call)
 		jmap_member(call->result, "notDestroyed"))
 		return NULL;
 	struct error *err = switch_script(call, wanted, deactivates);
-	/* Any other method error would say that nothing has changed. */
+	/* The error is reported as uncertain, because any other method error would say that nothing
+	 * has changed. */
 	return err ? op_fail(call->op, ERR_UNCERTAIN, "activate the script: %s",
 			     error_chain(&call->op->arena, err))
 		   : NULL;

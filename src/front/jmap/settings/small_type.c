@@ -202,7 +202,7 @@ static struct error *search(struct jmap_call *call, const struct jmap_small_type
 	struct jmap_sort sort;
 	TRY(jmap_filter_read(call, read_condition, &conditions, &filter));
 	TRY(jmap_sort_read(call, type->sort_properties, &sort));
-	/* RFC 8621 7.3 has this name for sorting by sendAt. */
+	/* RFC 8621 7.3 calls the sort by sendAt "sentAt". */
 	for (size_t i = 0; i < sort.count; i++)
 		if (strcmp(sort.items[i].property, "sentAt") == 0)
 			sort.items[i].property = "sendAt";

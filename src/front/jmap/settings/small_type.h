@@ -17,8 +17,8 @@ enum jmap_test {
 	JMAP_IS_STRING,
 	JMAP_IS_BOOL,
 	JMAP_CONTAINS_TEXT,
-	JMAP_IS_ONE_OF, /* of the filter's ids */
-	JMAP_HAS_ITEM,  /* the property is an array */
+	JMAP_IS_ONE_OF, /* the property is one of the filter's ids */
+	JMAP_HAS_ITEM,  /* the property is an array that has the item */
 	JMAP_IS_BEFORE,
 	JMAP_IS_NOT_BEFORE,
 };
@@ -34,7 +34,7 @@ struct jmap_small_type {
 	const struct jmap_condition *conditions;  /* ends with an empty row */
 	/* Adds the objects, and sets either the state or the version and its journal. */
 	struct error *(*list)(struct jmap_call *call, struct jmap_listing *listing);
-	/* NULL: the journal has them. */
+	/* If this is NULL, the changes come from the journal. */
 	struct error *(*find_changes)(struct jmap_call *call, const struct jmap_listing *listing,
 		struct jmap_changes *changes);
 };
@@ -53,12 +53,12 @@ MUST_CHECK struct error *jmap_document_state(
 MUST_CHECK struct error *jmap_add_document_state(
 	struct jmap_call *call, struct slice document, const char *type_name, json_t *states);
 
-/* Every state begins with it. It changes with a failover. */
+/* Returns the prefix of every state. The prefix changes with a failover. */
 MUST_CHECK struct error *jmap_state_prefix(struct jmap_call *call, const char **ret_prefix);
 
 MUST_CHECK struct error *jmap_fail_unknown_state(struct jmap_call *call);
 
-/* notFound unless it is an id of this kind. */
+/* Fails with notFound unless `id` is an id of this kind. */
 MUST_CHECK struct error *jmap_small_id(
 	struct jmap_call *call, const char *id, char kind, struct uuid *ret_uuid);
 

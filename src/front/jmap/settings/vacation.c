@@ -37,7 +37,7 @@ static struct error *get(struct jmap_call *call)
 	return jmap_small_get(call, &type);
 }
 
-/* 0 means none, so an earlier time is stored as the first microsecond. */
+/* 0 means no date, so a time at or before the epoch is stored as the first microsecond. */
 static struct error *read_date(
 	struct jmap_call *call, const json_t *object, const char *name, uint64_t *ret_us)
 {

@@ -222,7 +222,8 @@ static struct error *query_changes(struct jmap_call *call)
 	return jmap_small_query_changes(call, &type);
 }
 
-/* FUTURERELEASE lacks its latest date, which would change the session every second. */
+/* FUTURERELEASE is advertised without its latest date, which would change the session every
+ * second. */
 static json_t *describe_account(const struct jmap_user *user, bool is_own)
 {
 	json_int_t delay = sending_is_enabled ? (json_int_t)(smtp_config.max_hold_ms / 1000) : 0;

@@ -5,7 +5,7 @@
 #include "mta/envelope/smtp_path.h"
 #include "front/jmap/submission/internal.h"
 
-/* JSON has these values without their xtext encoding (RFC 3461 4). */
+/* JSON has the values of these parameters without their xtext encoding (RFC 3461 4). */
 static bool is_xtext_parameter(struct slice name)
 {
 	return slice_equal_nocase(name, SLICE("ENVID")) ||
@@ -14,7 +14,7 @@ static bool is_xtext_parameter(struct slice name)
 
 /* ---- From JSON ---- */
 
-/* False if the text needs an encoding that it may not have. */
+/* Returns false if the text needs xtext encoding, but the parameter does not allow it. */
 static bool put_word(struct buf *out, struct slice text, bool is_xtext)
 {
 	if (is_xtext)
@@ -58,7 +58,7 @@ static struct error *read_address(
 	return NULL;
 }
 
-/* Only the domain ignores case (RFC 5321 2.4). */
+/* Only the domain is compared without case (RFC 5321 2.4). */
 static void add_unless_seen(struct arena *arena, json_t *seen, struct submission_record *record,
 	struct submission_address given)
 {
@@ -103,7 +103,7 @@ static struct error *derive_sender(struct jmap_call *call, struct slice content,
 	size_t authors = 0;
 	*ret_sender = identity->email;
 	for (size_t i = 0; i < found.len / sizeof(*addresses); i++) {
-		/* "Doe, Ann <ann@example.org>" reads as a word and an address. */
+		/* The parser splits "Doe, Ann <ann@example.org>" into a word and an address. */
 		authors += slice_find_char(addresses[i], '@') < addresses[i].len;
 		if (slice_equal_nocase(addresses[i], identity->email))
 			*ret_sender = addresses[i];

@@ -46,7 +46,8 @@ static json_t *object_of(const struct jmap_call *call, const struct identity *id
 		"sortOrder", order);
 }
 
-/* A client that names ids has them from a call that has refreshed the defaults. */
+/* The default identities are refreshed only for a call without ids. A client that names ids has
+ * them from such a call. */
 static struct error *list(struct jmap_call *call, struct jmap_listing *listing)
 {
 	struct identities all;

@@ -17,7 +17,7 @@ MUST_CHECK struct error *jmap_identity_get(struct jmap_call *call);
 MUST_CHECK struct error *jmap_identity_changes(struct jmap_call *call);
 MUST_CHECK struct error *jmap_identity_set(struct jmap_call *call);
 
-/* ERR_NOT_FOUND. `id` may be NULL or a creation id. */
+/* Returns ERR_NOT_FOUND for an unknown id. `id` may be NULL or a creation id. */
 MUST_CHECK struct error *jmap_identity_find(
 	struct jmap_call *call, const char *id, struct identity *ret_identity);
 
@@ -31,7 +31,7 @@ json_t *jmap_envelope_of(struct arena *arena, const struct submission_record *re
 
 /* ---- sending.c ---- */
 
-/* ERR_NOT_FOUND. `id` may be NULL or a creation id. */
+/* Returns ERR_NOT_FOUND for an unknown id. `id` may be NULL or a creation id. */
 MUST_CHECK struct error *jmap_email_find(
 	struct jmap_call *call, const char *id, struct jmap_email **ret_email);
 
@@ -46,6 +46,7 @@ MUST_CHECK struct error *jmap_submit(struct jmap_call *call, struct submit_reque
 /* Checks the types of onSuccessUpdateEmail and onSuccessDestroyEmail. */
 MUST_CHECK struct error *jmap_on_success_check(struct jmap_call *call);
 
-/* Schedules the Email/set that those arguments ask for. `emails` has the Email's id for each object
- * that succeeded, by the object's id or by "#" and its creation id. */
+/* Schedules the Email/set that onSuccessUpdateEmail and onSuccessDestroyEmail ask for. `emails` has
+ * the Email's id for each object that succeeded, by the object's id or by "#" and its creation
+ * id. */
 void jmap_on_success_apply(struct jmap_call *call, const json_t *emails);

@@ -49,7 +49,7 @@ static void put_unless_empty(struct jmap_call *call, const char *name, json_t *v
 struct sending {
 	struct identity identity;
 	json_t *emails; /* as jmap_on_success_apply() takes them */
-	/* The MDN in turn. */
+	/* The following members describe the MDN that is being sent. */
 	const char *reference; /* "#" and its creation id */
 	json_t *object, *report;
 };
@@ -228,8 +228,8 @@ static struct error *read_send_arguments(
 		       : err;
 }
 
-/* A failure of the store is reported for its MDN alone, so that those already sent get their
- * keyword. If it is uncertain, its type is serverPartialFail. */
+/* A failure of the store is reported for its MDN alone, so that the Emails of the MDNs already sent
+ * get their keyword. If the failure is uncertain, its type is serverPartialFail. */
 static struct error *send_all(struct jmap_call *call)
 {
 	struct sending sending = {.emails = jmap_keep(call, json_object())};
@@ -272,7 +272,7 @@ static json_t *find_original(const struct submission_list *submissions, struct s
 	return found ? jmap_id_json(JMAP_EMAIL, *found) : json_null();
 }
 
-/* *ret_object is NULL if the blob is no MDN. */
+/* *ret_object is NULL if the blob is not an MDN. */
 static struct error *parse_one(struct jmap_call *call, const struct submission_list *submissions,
 	const char *blob_id, json_t **ret_object)
 {
