@@ -2,7 +2,7 @@
 
 #include "base/arena.h"
 
-/* A fixed document that is served to anyone. A list of them ends with a NULL path. */
+/* A fixed document that is served without a login. A list of documents ends with a NULL path. */
 struct http_document {
 	const char *path;
 	const char *content_type;
@@ -16,7 +16,7 @@ struct http_document {
 #define AUTODISCOVER_PATH "/autodiscover/autodiscover.xml"
 #define HTTP_DOCUMENT_BODY_MAX KIB(8)
 
-/* NULL: there is none. Outlook varies the case of its path. */
+/* Returns NULL if the list has no such document. Outlook varies the case of its path. */
 static inline const struct http_document *http_document_find(
 	const struct http_document *list, const char *path)
 {

@@ -4,5 +4,6 @@
 
 #include <microhttpd.h>
 
-/* NULL if the headers are sound, otherwise what is wrong. Call it before the body is read. */
+/* Returns NULL if the headers are sound, and otherwise what is wrong. Call this before the body is
+ * read. */
 const char *http_guard(struct MHD_Connection *connection, const char *version);

@@ -1,7 +1,8 @@
 #pragma once
 
 /* One libmicrohttpd daemon and its thread. Handlers run on that thread, and must suspend the
- * connection for anything that waits. Paths and arguments reach them still percent-encoded. */
+ * connection for anything that waits. Paths and arguments reach the handlers still
+ * percent-encoded. */
 
 #include <microhttpd.h>
 
@@ -24,7 +25,7 @@ struct http_server {
 	struct mutex lock;
 	struct MHD_Daemon *daemon; /* under lock */
 	bool is_accepting;         /* under lock */
-	size_t requests;           /* under lock: begun and not completely answered */
+	size_t requests;           /* under lock: requests begun and not completely answered */
 	struct condition answered;
 };
 
@@ -40,10 +41,10 @@ MUST_CHECK struct error *http_server_start(struct op *op, struct http_server *se
 void http_server_stop_accepting(struct http_server *server);
 
 /* Sends the responses to the requests that have begun, until the deadline at most, and closes all
- * connections. None may be suspended. */
+ * connections. No connection may be suspended. */
 void http_server_stop(struct http_server *server, uint64_t deadline_ns);
 
-/* After the net is freed. */
+/* Call this after the net has been freed. */
 void http_server_done(struct http_server *server);
 
 /* The value of a request header; it has no pointer if the header is absent. */

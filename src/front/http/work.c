@@ -12,14 +12,15 @@ struct http_work {
 	unsigned thread_count;
 	struct mutex lock;
 	struct condition changed;
-	/* Under lock */
+	/* The lock guards the following members. */
 	struct http_job *jobs; /* sorted by due_ns */
 	unsigned begun;        /* jobs begun and not ended */
 	bool is_hurried;
 	bool is_ending;
 };
 
-/* Waits for a due job and dequeues it. NULL: the thread must exit. The caller holds work->lock. */
+/* Waits for a due job and dequeues it. Returns NULL if the thread must exit. The caller holds
+ * work->lock. */
 static struct http_job *next_job(struct http_work *work)
 {
 	for (;;) {

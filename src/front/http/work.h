@@ -7,7 +7,7 @@
 
 struct http_work;
 
-/* Embed it in the request. It can be in only one queue at a time. */
+/* A request embeds its job. A job can be in only one queue at a time. */
 struct http_job {
 	struct http_job *next;
 	uint64_t due_ns; /* monotonic clock */
@@ -16,7 +16,7 @@ struct http_job {
 struct http_work *http_work_new(const char *name, unsigned threads,
 	void (*run)(void *context, struct http_job *job), void *context);
 
-/* Registers a job before its first http_work_add. False: the pool is stopping. */
+/* Registers a job before its first http_work_add. Returns false if the pool is stopping. */
 MUST_CHECK bool http_work_begin(struct http_work *work);
 
 /* Marks a registered job as finished. */

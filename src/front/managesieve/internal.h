@@ -21,7 +21,7 @@ enum step managesieve_reply(struct managesieve *client, const char *status, cons
 enum step managesieve_reply_error(
 	struct op *op, struct managesieve *client, const char *status, const struct error *err);
 
-/* NULL, or what is wrong. */
+/* Returns NULL, or what is wrong with the command. */
 const char *managesieve_parse(
 	struct op *op, const struct command *command, struct syntax_command *ret_command);
 

@@ -25,7 +25,8 @@ enum step managesieve_reply(struct managesieve *client, const char *status, cons
 {
 	struct buf *out = session_output(client->session);
 	buf_printf(out, "%s \"", status);
-	/* Always one quoted line without escapes: many clients understand nothing else. */
+	/* The text is always one quoted line without escapes, because many clients understand
+	 * nothing else. */
 	for (size_t i = 0; text[i] && (i < 1000 || (text[i] & 0xc0) == 0x80); i++) {
 		bool is_special = (unsigned char)text[i] < ' ' || text[i] == '\\';
 		buf_append_char(out, text[i] == '"' ? '\'' : is_special ? ' ' : text[i]);
@@ -42,7 +43,7 @@ enum step managesieve_reply_error(
 		return managesieve_reply(client, status, err->message);
 	log_warn(op, "managesieve-refused", FIELD_TEXT("peer", session_peer(client->session)),
 		FIELD_ERROR(op, err));
-	/* NO would say that nothing has changed. */
+	/* An uncertain result gets BYE, because NO would say that nothing has changed. */
 	bool is_uncertain = err->kind == ERR_UNCERTAIN;
 	managesieve_reply(client, is_uncertain ? "BYE (TRYLATER)" : "NO (TRYLATER)",
 		arena_printf(&op->arena, "Temporary failure, try again later (%s)",
@@ -121,7 +122,7 @@ enum when { ANY_TIME, BEFORE_LOGIN, AFTER_LOGIN };
 static const struct {
 	const char *name;
 	enum when when;
-	size_t least, most; /* arguments */
+	size_t least, most; /* the number of arguments */
 	managesieve_handler handler;
 } verbs[] = {
 	{"AUTHENTICATE", BEFORE_LOGIN, 1, 2, managesieve_authenticate},
@@ -183,7 +184,7 @@ static enum step execute(struct op *op, struct session *session, struct command 
 	return managesieve_reply(client, "NO", "Unknown command");
 }
 
-/* RFC 5804 2.2 */
+/* After STARTTLS, the server sends its capabilities again (RFC 5804 2.2). */
 static enum step greet_again(struct op *op, struct session *session)
 {
 	return say_capabilities(session_state(session), "TLS is active");

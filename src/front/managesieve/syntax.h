@@ -1,13 +1,13 @@
 #pragma once
 
-/* Cuts ManageSieve's input into commands, and those into arguments. Pure. */
+/* Cuts ManageSieve's input into commands, and the commands into arguments. It does no I/O. */
 
 #include "base/buf.h"
 #include "net/session/session.h"
 
 #define SYNTAX_LINE_MAX KIB(24)
-/* A shorter literal stays in the command's line, so it works before login. A longer one is a body.
- */
+/* A literal up to this size stays in the command's line, so it works before login. A longer literal
+ * becomes a body. */
 #define SYNTAX_INLINE_MAX KIB(24)
 #define SYNTAX_BODY_MAX MIB(1)
 #define SYNTAX_ARGUMENTS_MAX 3
@@ -34,7 +34,7 @@ struct syntax_command {
 	size_t count;
 };
 
-/* `body` is the command's long literal, if it has one. NULL, or what is wrong. */
+/* `body` is the command's long literal, if it has one. Returns NULL, or what is wrong. */
 const char *syntax_parse(struct arena *arena, struct slice line, struct slice body,
 	struct syntax_command *ret_command);
 

@@ -45,7 +45,7 @@ void smtp_answer_error(
 	struct op *op, struct smtp *smtp, const struct error *err, struct slice about)
 {
 	const struct answer *answer = &answers[err->kind];
-	/* RFC 4954 6 */
+	/* A temporary failure during AUTH has its own reply code (RFC 4954 6). */
 	const char *reply = smtp->exchange && answer->is_temporary ? "454 4.7.0" : answer->reply;
 	if (answer->is_temporary && !smtp->exchange)
 		smtp_count(op, smtp, err);

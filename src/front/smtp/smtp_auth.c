@@ -13,7 +13,8 @@ static enum step signed_in(struct op *op, struct smtp *smtp)
 		smtp->account = (struct account_id){0};
 		free(smtp->login);
 		smtp->login = NULL;
-		/* It counts and waits like a wrong password, which it must not be told from. */
+		/* A permanent refusal by a rule is counted and delayed like a wrong password, so
+		 * that the client cannot tell them apart. */
 		bool may_go_on = AT(refusal, 0) == '4' ||
 				 session_auth_failed(smtp->session, sasl_user_name(smtp->exchange));
 		smtp_reply(smtp, SLICE_FMT, SLICE_ARG(refusal));

@@ -1,4 +1,4 @@
-/* What is checked in a message, and added to it, before it is delivered or queued. */
+/* Checks a message and adds to it, before it is delivered or queued. */
 
 #include "users/directory/tenants/hosted.h"
 #include "mta/intake/admission.h"
@@ -15,7 +15,8 @@ static struct slice joined(struct arena *arena, struct slice first, struct slice
 	return buf_as_slice(&out);
 }
 
-/* Also without a DMARC record, and if a lookup has failed: the next server may find one. */
+/* Marks mail whose local author is not authenticated. That applies also without a DMARC record and
+ * after a failed lookup, because the next server may find a record. */
 static struct error *mark_forged_author(struct op *op, struct accounts *accounts,
 	const struct auth_results *results, struct delivery_mail *mail)
 {

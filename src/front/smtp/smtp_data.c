@@ -66,7 +66,8 @@ static struct error *describe_origin(
 	return NULL;
 }
 
-/* At RCPT the trusted client counted as the writer, and only the header shows that it is not. */
+/* Resolves the recipients again for a stranger. At RCPT the trusted client counted as the writer,
+ * and only the header shows that it is not. */
 static struct error *resolve_for_stranger(
 	struct op *op, const struct smtp *smtp, const struct delivery_recipient **ret_recipients)
 {
@@ -76,7 +77,8 @@ static struct error *resolve_for_stranger(
 	for (size_t i = 0; i < envelope->recipient_count; i++) {
 		all[i] = envelope->recipients[i];
 		all[i].writer = (struct writer){WRITER_STRANGER};
-		/* If the address has gone since RCPT, the client's retry finds that out. */
+		/* If the address has been removed since RCPT, the mail is deferred, and the
+		 * client's retry finds that out. */
 		if (!all[i].is_relayed)
 			TRY(error_reclassify(admission_resolve(op, &smtp->service->delivery,
 						     envelope->sender, true, &all[i]),
@@ -86,7 +88,7 @@ static struct error *resolve_for_stranger(
 	return NULL;
 }
 
-/* Without an error, the replies have been sent. */
+/* If no error is returned, the replies have been sent. */
 static struct error *take_in(
 	struct op *op, struct smtp *smtp, struct spool *spool, bool has_bare_ends)
 {

@@ -1,10 +1,10 @@
 #pragma once
 
-/* Cuts an SMTP client's bytes into commands. Pure.
+/* Cuts an SMTP client's bytes into commands. It does no I/O.
  *
- * The end of the mail behind DATA is CRLF "." CRLF and nothing else: another server may have
- * taken LF "." LF or CR "." CR for an end and passed on what follows as commands of its own
- * (SMTP smuggling), so mail with a lone CR or LF in it is marked, to be refused or repaired. */
+ * Only CRLF "." CRLF ends the mail after DATA. Another server may take LF "." LF or CR "." CR for
+ * the end, and what follows for commands (SMTP smuggling). Mail with a lone CR or LF is therefore
+ * marked, to be refused or repaired. */
 
 #include "mta/envelope/smtp_config.h"
 #include "front/smtp/smtp_verb.h"
@@ -38,7 +38,7 @@ struct smtp_framer {
 	enum smtp_data_state data_state;
 	uint64_t size;                /* of this mail or chunk so far */
 	unsigned flags;               /* found so far */
-	const struct smtp_verb *verb; /* BDAT's */
+	const struct smtp_verb *verb; /* the verb of BDAT */
 };
 
 struct frame smtp_feed(void *state, unsigned mode, struct slice input);

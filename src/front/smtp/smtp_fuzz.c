@@ -1,3 +1,5 @@
+/* Fuzzes the SMTP framer, and the parser of paths and parameters. */
+
 #include <assert.h>
 
 #include "base/rfc3339.h"

@@ -19,8 +19,8 @@
 #define HOPS_MAX 20
 #define FIELD_MAX KIB(4)
 #define HELO_MAX 255
-/* These addresses are skipped, because a gateway passes mail through its own content filter over
- * them. */
+/* Loopback addresses are skipped, because a gateway uses them to pass mail through its own content
+ * filter. */
 #define LOOPBACK SLICE("127.0.0.1, ::1")
 
 struct hop {
@@ -29,8 +29,8 @@ struct hop {
 	struct slice helo;
 };
 
-/* Takes a word, or a whole comment with its parentheses. False: there is none, or the comment does
- * not end, which leaves it in *rest. */
+/* Takes a word, or a whole comment with its parentheses. Returns false if there is none, or if the
+ * comment does not end, which leaves it in *rest. */
 static bool next_token(struct slice *rest, struct slice *ret_token)
 {
 	while (rest->len && ascii_is_space(AT(*rest, 0)))

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Finds the client of a gateway in the Received fields that the gateway wrote. Pure. */
+/* Finds the client of a gateway in the Received fields that the gateway wrote. It does no I/O. */
 
 #include "base/arena.h"
 #include "base/slice.h"
@@ -13,7 +13,7 @@ struct gateway_client {
 };
 
 /* Reads the fields from the top, to the first address that is neither in the networks `gateways`
- * nor localhost. It stops at a field that it cannot read, because a stranger may have
- * written those below. */
+ * nor localhost. The search stops at a field that cannot be parsed, because a stranger may have
+ * written the fields below it. */
 struct gateway_client gateway_find_client(
 	struct arena *arena, struct slice gateways, struct slice content);

@@ -1,3 +1,5 @@
+/* Fuzzes the search for a gateway's client in Received fields. */
+
 #include <assert.h>
 
 #include "front/smtp/smtp_gateway.h"

@@ -85,7 +85,7 @@ static struct error *needs_own_answer(struct op *op, struct smtp *smtp,
 {
 	uint64_t size = smtp->envelope->given.declared_size + TRACE_BYTES_MAX;
 	*ret_needs = false;
-	/* With sending on, a bounce tells the sender instead. */
+	/* With sending on, a bounce reports the full mailbox instead. */
 	if (smtp->kind == SMTP_LMTP || smtp_sends(smtp))
 		return NULL;
 	for (size_t i = 0; i < count && !*ret_needs; i++) {
@@ -110,8 +110,8 @@ static bool is_named_already(const struct smtp *smtp, const struct smtp_path *pa
 	return false;
 }
 
-/* A target is resolved in the arena of RCPT, and is needed until the end of DATA. The fields have
- * no names here, so that the compiler reports one that is missing. */
+/* A target is resolved in the arena of RCPT, and is needed until the end of DATA. The initialiser
+ * has no designators, so that the compiler reports a missing member. */
 #pragma GCC diagnostic push
 #pragma GCC diagnostic error "-Wmissing-field-initializers"
 static struct delivery_target copy_target(struct arena *arena, const struct delivery_target *from)
@@ -195,8 +195,8 @@ static enum step answer_recipient(struct op *op, struct smtp *smtp, const struct
 		return STEP_DONE;
 	}
 	/* Unknown recipients count as errors, to limit address harvesting and the log lines that it
-	 * causes. Those of a trusted client do not, because its list may have many former members.
-	 */
+	 * causes. A trusted client's unknown recipients do not count, because its list may have
+	 * many former members. */
 	bool guessed = err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED;
 	smtp->errors += guessed && smtp_counts_refusals(smtp) && !smtp_is_trusted(smtp);
 	if (smtp->errors > smtp_config.max_errors) {

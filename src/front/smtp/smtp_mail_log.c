@@ -5,11 +5,13 @@
 #include "base/clock.h"
 #include "users/directory/tenants/tenants.h"
 
-/* The refusal may be due to the store, and must not wait for it a second time. */
+/* The lookup of a tenant has a short deadline, because the store may have caused the refusal, and
+ * the client must not wait for it twice. */
 #define LOOKUP_NS (200 * NS_PER_MS)
 
-/* Nil, which leaves the entry to the operator, if the store does not say in time. Mail to a domain
- * that is hosted elsewhere may have been meant for its real server. */
+/* Returns the address's tenant, or nil, which leaves the entry to the operator. It is nil if the
+ * store does not answer in time, and for a recipient whose domain is hosted elsewhere, because that
+ * mail may have been meant for the real server. */
 static struct uuid tenant_id_of(
 	struct op *op, const struct smtp *smtp, struct slice address, bool is_recipient)
 {
@@ -60,7 +62,7 @@ void smtp_log_refusal(
 		event.client = envelope->gateway_client;
 	if (rule)
 		event.place = mail_log_name_rule(&op->arena, rule, smtp->drop_list_owner);
-	/* After DATA, the delivery has counted it. */
+	/* Count a full mailbox only at RCPT. After DATA, the delivery has counted it. */
 	if (recipient.len && slice_starts_with(reply, SLICE("552 5.2.2")))
 		mail_log_count_full(&op->arena);
 	size_t count = recipient.len || !envelope ? 0 : envelope->recipient_count;

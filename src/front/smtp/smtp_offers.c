@@ -13,8 +13,8 @@ unsigned smtp_offers(const struct smtp *smtp)
 	       (smtp->kind == SMTP_SUBMISSION ? OFFERS_HOLD : 0);
 }
 
-/* Without sending, DSN's parameters are kept but not offered: a client would leave the
- * notifications to a server that sends none. */
+/* With sending off, DSN is not offered, although its parameters are kept. A client would otherwise
+ * leave the notifications to a server that sends none. */
 void smtp_offer_sending(struct op *op, struct smtp *smtp)
 {
 	if (!smtp_sends(smtp))

@@ -18,13 +18,14 @@ struct envelope {
 	struct mail_parameters given;
 	struct delivery_recipient *recipients;
 	size_t recipient_count;
-	bool is_for_one;              /* its recipient may be over quota, so no other is accepted */
-	struct spool *chunks;         /* BDAT so far */
-	bool is_counted;              /* for health */
+	bool is_for_one;              /* the recipient may be over quota, so no other is accepted */
+	struct spool *chunks;         /* the BDAT chunks so far */
+	bool is_counted;              /* the mail has been counted for health */
 	bool is_broken;               /* a chunk was refused, so the rest are too */
-	struct smtp_firings *firings; /* of rules at MAIL and RCPT */
-	const struct auth_results *auth; /* of smtp.mx_checks, during the last command */
-	struct slice gateway_client;     /* the address that a gateway has named; may be empty */
+	struct smtp_firings *firings; /* the rules that fired at MAIL and RCPT */
+	/* the results of smtp.mx_checks, during the last command */
+	const struct auth_results *auth;
+	struct slice gateway_client; /* the address that a gateway has named; may be empty */
 };
 
 struct smtp {
@@ -32,13 +33,13 @@ struct smtp {
 	const struct smtp_service *service;
 	enum smtp_kind kind;
 	bool is_extended; /* EHLO or LHLO, not HELO */
-	bool must_greet;  /* before MAIL; a plain SMTP client may leave that out */
+	bool must_greet;  /* a greeting is required before MAIL; plain SMTP may omit it */
 	char hello[256];  /* the client's HELO name; empty before it */
 	struct envelope *envelope;
 	struct sasl_exchange *exchange;
-	struct account_id account; /* signed in */
+	struct account_id account; /* the account that has logged in */
 	char *login; /* the account's address, once a rule or a filter has needed it */
-	struct smtp_firings *firings; /* of rules before MAIL */
+	struct smtp_firings *firings; /* the rules that fired before MAIL */
 	uint64_t errors;
 	/* These name the cause of the current command's refusal, until smtp_log_refusal() takes
 	 * them. */
@@ -54,14 +55,14 @@ typedef enum step (*smtp_handler)(
 /* Writes one reply line, such as "250 2.1.0 OK". */
 void smtp_reply(struct smtp *smtp, const char *format, ...) PRINTF_LIKE(2, 3);
 
-/* The same for a client's error, which counts towards the limit on errors. */
+/* Like smtp_reply(), for a client's error, which counts towards the limit on errors. */
 enum step smtp_refuse(struct smtp *smtp, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* Logs the error, and sends the reply for its kind. */
 void smtp_answer_error(
 	struct op *op, struct smtp *smtp, const struct error *err, struct slice about);
 
-/* Tells health that the mail was accepted (NULL), or which failure has turned it away. */
+/* Reports to health that the mail was accepted (NULL), or which failure has caused its refusal. */
 void smtp_count(struct op *op, struct smtp *smtp, const struct error *fault);
 void smtp_forget_envelope(struct smtp *smtp);
 
@@ -101,11 +102,11 @@ MUST_CHECK struct error *smtp_prepare_mail(struct op *op, struct smtp *smtp,
 /* smtp_rules.c */
 MUST_CHECK struct error *smtp_describe_client(
 	struct op *op, struct smtp *smtp, struct rule_client *ret_client);
-/* Rules that wait for the DNS or a store must not occupy a lane that IMAP needs. If the second
- * returns true, the handler returns STEP_MORE. */
+/* Rules that wait for the DNS or a store must not occupy a lane that IMAP needs. If
+ * smtp_moves_for_rules() returns true, the handler returns STEP_MORE. */
 enum lane smtp_greeting_lane(const void *context);
 bool smtp_moves_for_rules(struct smtp *smtp, struct command *command, enum rule_stage stage);
-/* Empty, or the reply that refuses the command. `recipient` is for STAGE_RCPT. */
+/* Returns the reply that refuses the command, or an empty slice. `recipient` is for STAGE_RCPT. */
 struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage stage,
 	const struct delivery_recipient *recipient);
 enum step smtp_refuse_by_rule(struct smtp *smtp, struct slice reply);
@@ -121,8 +122,8 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
  * for those of the envelope. `content` may be empty. */
 void smtp_log_refusal(
 	struct op *op, struct smtp *smtp, struct slice recipient, struct slice content);
-/* For the start of a short command. True: the tenants that a refusal would record are not cached,
- * so the command must be repeated in its lane. */
+/* Call this at the start of a short command. Returns true if the tenants that a refusal would
+ * record are not cached, so that the command must be repeated in its lane. */
 bool smtp_log_has_to_wait(struct op *op, const struct smtp *smtp, struct slice recipient);
 
 /* smtp_data.c */

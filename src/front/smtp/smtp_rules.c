@@ -114,7 +114,8 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 		smtp_count(op, smtp, decision.err);
 	keep_firings(envelope ? &envelope->firings : &smtp->firings, decision.fired,
 		recipient ? recipient->address : SLICE_NONE);
-	/* An id would tell a refused login from a wrong password. */
+	/* The reply to AUTH gets no id, which would distinguish a refused login from a wrong
+	 * password. */
 	if (!decision.reply.len || stage == STAGE_AUTH)
 		return decision.reply;
 	/* A refusal of HELO is not logged. */

@@ -1,3 +1,5 @@
+/* The settings of SMTP, submission and LMTP. */
+
 #include "front/smtp/smtp_private.h"
 #include "net/networks.h"
 

@@ -1,8 +1,10 @@
+/* Writes the Received field (RFC 5321 4.4). */
+
 #include "base/clock.h"
 #include "format/date.h"
 #include "front/smtp/smtp_private.h"
 
-/* RFC 3848: ESMTPSA, LMTPS… */
+/* Returns the protocol name for the Received field, such as ESMTPSA or LMTPS (RFC 3848). */
 static const char *with_protocol(const struct smtp *smtp)
 {
 	bool is_tls = session_is_tls(smtp->session);
