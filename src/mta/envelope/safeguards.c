@@ -1,4 +1,4 @@
-/* The settings of mta/envelope/safeguards.h. */
+/* Declares the settings whose values are in mta/envelope/safeguards.h. */
 
 #include "mta/envelope/safeguards.h"
 

@@ -46,7 +46,7 @@ struct tally {
 };
 
 static struct mutex lock = MUTEX_INIT;
-static struct hash_map tallies; /* by account; the lock guards this and the next variable */
+static struct hash_map tallies; /* by account; the lock guards this and window_ends_ns */
 static uint64_t window_ends_ns;
 
 static bool is_watching(void)

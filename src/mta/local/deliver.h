@@ -81,7 +81,7 @@ struct delivery_mail {
 	uint8_t spam_level;  /* 0: not tested; else 1 plus the percentage */
 	uint8_t virus_level; /* 0 (not tested) to 5 */
 
-	/* For the queue. */
+	/* The priority of the mail in the queue. */
 	int priority;
 	bool is_rule_priority; /* a rule has set `priority` */
 	uint64_t release_us;
@@ -90,7 +90,7 @@ struct delivery_mail {
 	struct uuid queue_id;   /* if not nil, the mail is queued under this id */
 	struct slice forwarder; /* the address of the user who redirects the mail */
 	struct account_id script_owner; /* the user whose script sends the mail, or nil */
-	/* a refusal could not be reported, so a script's reject keeps the mail */
+	/* A refusal could not be reported, so a script's reject keeps the mail. */
 	bool cannot_be_refused;
 	struct delivery_tracker *tracker; /* may be NULL */
 
@@ -150,7 +150,7 @@ struct delivery_result {
 	enum { DELIVERY_STORED, DELIVERY_REDIRECTED, DELIVERY_DISCARDED } kind;
 	bool is_retry;   /* an earlier attempt had already delivered the mail */
 	char script[64]; /* the script that discarded the mail */
-	/* For the mail log. */
+	/* The folders that got the mail, for the mail log. */
 	char folders[160];
 	bool is_over_limit; /* a daily limit has stopped a redirect or a notification */
 	struct uuid message;

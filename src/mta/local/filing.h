@@ -9,7 +9,7 @@ struct filing {
 	const struct delivery_mail *mail;
 	const struct delivery_recipient *recipient;
 	const struct delivery_target *target;
-	/* appends the message with our trace fields; has no folder yet */
+	/* Appends the message with our trace fields. The request has no folder yet. */
 	struct append_request request;
 };
 

@@ -15,7 +15,7 @@ struct dmarc_record {
 	enum dmarc_psd psd;
 };
 
-/* False if the text is not a DMARC record. Unknown and malformed tags are ignored. */
+/* Returns false if the text is not a DMARC record. Unknown and malformed tags are ignored. */
 bool dmarc_record_parse(struct slice text, struct dmarc_record *ret_record);
 
 const char *dmarc_policy_name(enum dmarc_policy policy);

@@ -7,7 +7,7 @@
 #include "mta/mailauth/result.h"
 #include "wire/dns/dns.h"
 
-/* In ascending order of severity. */
+/* The actions are in ascending order of severity. */
 enum inbound_action { INBOUND_ACCEPT, INBOUND_JUNK, INBOUND_REFUSE };
 
 struct mailauth_config {

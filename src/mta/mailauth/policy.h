@@ -15,7 +15,7 @@ struct policy_input {
 	enum auth_result sender_alignment; /* of a local envelope sender, as in dmarc_result */
 };
 
-/* In ascending order of precedence. */
+/* The outcomes are in ascending order of precedence. */
 enum policy_outcome { POLICY_ACCEPT, POLICY_JUNK, POLICY_DEFER, POLICY_REJECT };
 
 struct policy_decision {

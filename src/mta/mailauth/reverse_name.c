@@ -1,5 +1,3 @@
-/* Forward-confirmed reverse DNS. */
-
 #include "mta/mailauth/reverse_name.h"
 
 #include "base/buf.h"

@@ -8,7 +8,7 @@ struct mailauth_config mailauth_config;
 bool dkim_new_domains_get_key;
 uint64_t dkim_new_domain_bits;
 
-/* In the order of enum inbound_action. */
+/* The names are in the order of enum inbound_action. */
 static const char *const actions[] = {"accept", "junk", "reject", NULL};
 
 /* clang-format off */

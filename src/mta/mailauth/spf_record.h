@@ -25,5 +25,5 @@ struct spf_record {
 /* Whether a TXT record starts with the version. */
 bool spf_is_record(struct slice text);
 
-/* False for a syntax error anywhere in the record. */
+/* Returns false for a syntax error anywhere in the record. */
 bool spf_record_parse(struct arena *arena, struct slice text, struct spf_record *ret_record);

@@ -153,7 +153,7 @@ static void count_for_provider(struct op *op, const struct queue_recipient *one)
 	static struct mutex lock = MUTEX_INIT;
 	static struct refusals {
 		uint64_t provider, first_domain, count;
-		/* several domains have refused, or a reply names a block list */
+		/* Several domains have refused, or a reply names a block list. */
 		bool concerns_all_mail;
 	} all[PROVIDERS];
 	if (!one->peer.len)

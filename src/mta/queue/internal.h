@@ -205,7 +205,8 @@ bool item_waits_for_home(const struct queue_item *item);
  * that the group has just been written to this data centre only. The caller holds queue->lock. */
 void cut_track(struct lease *lease, const struct queue_item *item, bool is_unreplicated);
 
-/* For the scanner. Flushes local groups when a data centre comes or goes, and sets the metrics. */
+/* The scanner calls this. It flushes local groups when a data centre becomes reachable or
+ * unreachable, and sets the metrics. */
 void cut_watch(struct op *op, struct queue *queue);
 
 /* ---- slots.c ---- */

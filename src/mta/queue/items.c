@@ -93,7 +93,8 @@ struct error *item_read(struct op *op, struct engine *engine, struct uuid id, ui
 			.control_version = ret_item->control_version,
 			.is_damaged = reads[READ_GROUP].found};
 	}
-	/* Only an administrator's order removes one group's row, and the order stays. */
+	/* Only an administrator's order removes a single group's row, and the control row with that
+	 * order remains. */
 	if (reads[READ_GROUP].found || number >= ret_item->envelope.group_count ||
 		ret_item->control.order == ORDER_DELETE)
 		return NULL;

@@ -13,7 +13,7 @@ enum queue_phase {
 	PHASE_DAMAGED
 };
 
-/* By enum queue_phase, from PHASE_NEW on; ends with NULL. */
+/* The names are indexed by enum queue_phase, from PHASE_NEW on, and end with NULL. */
 extern const char *const queue_phase_names[];
 
 enum queue_phase queue_recipient_phase(
@@ -82,7 +82,6 @@ MUST_CHECK struct error *queue_preview(struct op *op, struct queue *queue, enum 
 MUST_CHECK struct error *queue_read_start(
 	struct op *op, struct queue *queue, struct uuid id, struct slice *ret_start);
 
-/* Is outbound.hold on? */
 bool queue_holds_outbound(void);
 
 /* Holds the mail that a user has submitted, or releases mail that was held in this way. Mail that

@@ -115,7 +115,7 @@ struct queue_attempt {
 	bool (*may_connect)(void *context, struct slice host);
 	void *context;
 
-	/* Results. */
+	/* The carrier sets the following results. */
 	bool is_destination_down;
 	bool is_throttled; /* the server has asked for less mail */
 	struct slice tls;
@@ -176,7 +176,7 @@ void queue_free(struct queue *queue);
 struct queue_target {
 	/* The recipient may have failed already. Then only its report remains to be sent. */
 	struct queue_recipient recipient;
-	/* As in struct queue_group. */
+	/* The following members are as in struct queue_group. */
 	struct slice sender, header, route;
 	struct uuid forwarder;
 	struct slice forwarder_address;

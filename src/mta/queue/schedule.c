@@ -46,9 +46,8 @@ struct destination {
 	unsigned failures;
 	unsigned throttles; /* consecutive requests for less mail */
 	char *failure;
-	/* the flow that was last throttled, and the end of its pause */
-	uint64_t paused_flow, paused_until_ns;
-	unsigned refusals; /* consecutive refusals of our address */
+	uint64_t paused_flow, paused_until_ns; /* the last throttled flow, and its pause's end */
+	unsigned refusals;                     /* consecutive refusals of our address */
 	uint64_t refused_ns;
 	char *refusal;
 };

@@ -17,7 +17,7 @@
 struct waiter {
 	struct due_entry rank; /* must be first, for casts */
 	uint64_t flow;         /* a hash; never 0 */
-	uint64_t tenant;       /* of the flow, as in base/fair_share.h */
+	uint64_t tenant;       /* the flow's tenant, as in base/fair_share.h */
 	/* A lower value goes first. `own_urgency` orders the jobs of a flow, and `urgency` the
 	 * flows. */
 	uint8_t own_urgency, urgency;
@@ -26,7 +26,7 @@ struct waiter {
 /* A zeroed struct is empty. */
 struct turns {
 	struct hash_map flows;
-	struct due_queue order; /* of the flows that wait and may run */
+	struct due_queue order; /* the flows that wait and may run */
 	size_t count, fresh_count;
 	size_t running_max; /* for one flow; 0: no limit, and turns_finish does nothing */
 	uint64_t clock;

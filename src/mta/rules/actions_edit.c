@@ -5,7 +5,7 @@
 
 #define FOOTER_MAX KIB(16)
 
-/* action->data is `count` edits. */
+/* action->data is an array of action->count edits. */
 static struct error *apply_edits(
 	struct rule_run *run, const struct rule_action *action, struct rule_decision *decision)
 {

@@ -93,7 +93,7 @@ static struct error *ask_list(
 	return NULL;
 }
 
-/* One listing decides, even if another list is down. */
+/* One listing is enough for a match, even if another block list is down. */
 static struct error *ask_lists(struct rule_run *run, const struct rule_condition *condition,
 	const struct slice *names, size_t count, bool *ret_is_listed)
 {

@@ -1,4 +1,6 @@
-/* Conditions on the client and the envelope. */
+/* The conditions on the client and the envelope: addresses, HELO, login, sender and recipients.
+ * Most have a function that parses the value and one that tests it, and the table at the end says
+ * at which stages each is allowed. */
 
 #include "format/header.h"
 #include "mail/store/mailbox.h"

@@ -16,7 +16,7 @@ struct rate {
 	const char *name; /* names the counters; the same after a reload and on every node */
 };
 
-/* In the order of enum rate_measure. */
+/* The first keys are in the order of enum rate_measure. */
 static const char *const keys[] = {"messages", "recipients", "bytes", "per", "period", NULL};
 enum { KEY_PER = RATE_MEASURES, KEY_PERIOD };
 

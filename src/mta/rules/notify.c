@@ -35,7 +35,7 @@ static struct error *parse_notify(
 {
 	enum { TO, SUBJECT, TEXT, FROM, ATTACH };
 	static const char *const keys[] = {"to", "subject", "text", "from", "attach", NULL};
-	/* In the order of enum notice_attachment. */
+	/* The names are in the order of enum notice_attachment. */
 	static const char *const attachments[] = {"nothing", "header", "message", NULL};
 	const yaml_node_t *values[ARRAY_SIZE(keys)];
 	struct notification *notification = ARENA_NEW(p->arena, struct notification);

@@ -150,7 +150,7 @@ struct rule_environment {
 MUST_CHECK struct error *rule_set_parse(struct op *op, struct slice text,
 	const struct rule_environment *environment, struct rule_set **ret_set);
 
-/* Puts the rules of `text` before those of the set. They have no line numbers. */
+/* Puts the rules of `text` before the rules of the set. The new rules have no line numbers. */
 MUST_CHECK struct error *rule_set_prepend(struct op *op, struct slice text,
 	const struct rule_environment *environment, struct rule_set *set);
 
@@ -190,7 +190,7 @@ struct error *parse_error(struct rule_parser *p, const yaml_node_t *node, const 
 /* Counts memory and work against the file's limit. */
 MUST_CHECK struct error *parse_charge(struct rule_parser *p, const yaml_node_t *node, size_t bytes);
 
-/* Empty for a node that is not a scalar. It borrows from the document. */
+/* Returns an empty text for a node that is not a scalar. The text borrows from the document. */
 struct slice node_text(const yaml_node_t *node);
 
 /* Counts a list's items. Any other node counts as a list that holds only itself. */
@@ -202,7 +202,7 @@ MUST_CHECK struct error *parse_keys(struct rule_parser *p, const yaml_node_t *no
 	const char *const *names, const yaml_node_t **ret_nodes);
 MUST_CHECK struct error *parse_choice(struct rule_parser *p, const yaml_node_t *node,
 	const char *const *choices, size_t *ret_index);
-/* One or several choices, as bits. */
+/* Parses one or several choices into a set of bits. */
 MUST_CHECK struct error *parse_choices(struct rule_parser *p, const yaml_node_t *node,
 	const char *const *choices, uint64_t *ret_bits);
 
@@ -309,7 +309,7 @@ struct rule_run {
 MUST_CHECK struct error *condition_test(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds);
 
-/* Finds or adds the memo. It borrows the key. */
+/* Finds or adds the memo, which borrows `key`. */
 struct condition_memo *condition_memo(
 	struct rule_run *run, const struct rule_condition *condition, struct slice key);
 

@@ -64,7 +64,7 @@ const struct condition_kind smime_conditions[] = {
 
 /* The key that an action has chosen for the run's first recipient. */
 struct signing_memo {
-	struct slice name; /* of the key; empty: the login's own */
+	struct slice name; /* the key's name; empty: the login's own key */
 	const char *path;  /* NULL: the mail is not signed */
 	struct error *err;
 	struct signing_memo *next;

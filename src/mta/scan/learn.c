@@ -41,7 +41,7 @@ struct lesson {
 	struct consumer_outcome *outcome;
 	struct mailbox_list mailboxes;
 	bool has_copies, has_arrivals;
-	struct uuid source;          /* of a move; nil for a copy */
+	struct uuid source;          /* the source mailbox of a move; nil for a copy */
 	struct past_locations *past; /* for a copy */
 };
 

@@ -50,7 +50,7 @@ struct scan_rejection {
 struct scan_verdict {
 	enum scan_action action;
 	struct slice filter;   /* the filter that decided */
-	struct error *failure; /* of a filter whose on_failure setting has refused the mail */
+	struct error *failure; /* the error of a filter whose on_failure has refused the mail */
 	/* SCAN_REFUSE: one SMTP reply, 4xx or 5xx. SCAN_QUARANTINE: the reason. */
 	struct slice reply;
 	struct slice content; /* with the filters' changes; without any, the request's slice */

@@ -34,7 +34,8 @@ static const char *form_problem(const struct checking *c)
 	if (sk_CMS_SignerInfo_num(infos) > SIGNERS_MAX ||
 		sk_X509_num(c->carried) > CERTIFICATES_MAX)
 		return "too many signers or certificates";
-	/* With content in both places, a mail program might show the one that was not checked. */
+	/* If a message has both detached and embedded content, a mail program might show the
+	 * content that was not checked. */
 	if ((CMS_is_detached(c->cms) == 1) != c->message->is_detached ||
 		OBJ_obj2nid(CMS_get0_eContentType(c->cms)) != NID_pkcs7_data)
 		return "the signature is not for this content";

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within src/mta/smime only. */
+/* Declares what the files of src/mta/smime share. */
 
 #include <openssl/x509.h>
 

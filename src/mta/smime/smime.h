@@ -29,8 +29,8 @@ extern const char *const smime_result_names[]; /* ends with NULL */
 
 struct smime_verdict {
 	enum smime_result result;
-	/* With SMIME_PASS the certificate's subject (RFC 4514), else the reason. UTF-8 without
-	 * control characters. */
+	/* The certificate's subject (RFC 4514) for SMIME_PASS, and otherwise the reason. The text
+	 * is UTF-8 without control characters. */
 	struct slice detail;
 	/* With SMIME_PASS: the certificate could be revoked, and smime.ca_file has no list for it.
 	 */

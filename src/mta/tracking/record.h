@@ -5,7 +5,7 @@
 #include "mail/store/documents/collection.h"
 #include "mta/queue/queue.h"
 
-/* These numbers are stored. */
+/* The values of these enums are stored, and must not change. */
 enum submission_undo { UNDO_PENDING, UNDO_FINAL, UNDO_CANCELLED };
 enum submission_outcome {
 	SUBMISSION_QUEUED,

@@ -10,7 +10,7 @@ struct host_list {
 	size_t count;
 	bool is_implicit;            /* the domain has no MX record, or is an address literal */
 	bool is_secure;              /* the MX lookup was validated by DNSSEC */
-	struct slice canonical_name; /* of the domain */
+	struct slice canonical_name; /* the domain's canonical name */
 	/* If there are no hosts: the permanent failure. */
 	const char *status, *reason;
 };

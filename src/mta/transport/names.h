@@ -18,5 +18,5 @@ union smtp_socket_address ip_from_bytes(struct slice bytes);
 
 const char *ip_text(struct arena *arena, const union smtp_socket_address *address);
 
-/* False for loopback, private, link-local, multicast and other special addresses. */
+/* Returns false for loopback, private, link-local, multicast and other special addresses. */
 bool ip_is_public(const union smtp_socket_address *address);

@@ -29,7 +29,7 @@ struct peer_request {
 	const char *host_name;
 	int cancel_fd;
 
-	/* Results. */
+	/* The following members are results. */
 	bool was_greeted; /* the host has greeted us, and has not refused the login */
 	bool is_ourselves;
 	struct setback setback; /* set if no session was opened */

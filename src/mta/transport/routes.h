@@ -4,7 +4,7 @@
 
 #include "mta/transport/names.h"
 
-/* In the order of route_tls_names, route_protocol_names and route_family_names. */
+/* The values are in the order of route_tls_names, route_protocol_names and route_family_names. */
 enum route_tls {
 	ROUTE_TLS_AUTO,
 	ROUTE_TLS_NONE,

@@ -16,7 +16,7 @@
 #define REFRESH_S 86400
 
 struct entry {
-	char id[STS_ID_MAX + 1]; /* of the last fetch, whether or not it succeeded */
+	char id[STS_ID_MAX + 1]; /* the policy id of the last fetch, even if that failed */
 	uint64_t next_fetch_ns;  /* no fetch before this time, unless the id changes */
 	uint64_t expires_ns;
 	char *text; /* NULL: no fetch has succeeded */

@@ -401,7 +401,8 @@ static void reset(struct transaction *self)
 {
 	struct smtp_peer *peer = self->peer;
 	struct smtp_response response;
-	/* Only closing the connection leaves DATA without submitting a mail. */
+	/* Once DATA is accepted, only closing the connection ends the transaction without
+	 * submitting a mail. */
 	peer->is_broken |= self->awaits_data;
 	if (!peer->is_broken && self->is_open)
 		peer->is_broken = smtp_link_write(self->op, peer->link, SLICE("RSET\r\n")) ||
@@ -434,7 +435,8 @@ bool transaction_run(struct job *job, struct smtp_peer *peer)
 		peer->is_broken |= job->attempt->is_probe && !self.accepted;
 		reset(&self);
 		job_move(job, RECIPIENT_OVERFLOW, RECIPIENT_WAITING);
-		/* Only the reply to RCPT says something about a recipient. */
+		/* A probe learns about a recipient only from the reply to RCPT, so any other
+		 * refusal is temporary. */
 		if (self.is_refused && job->attempt->is_probe)
 			self.setback.status[0] = '4';
 		if (self.is_refused)

@@ -68,7 +68,7 @@ struct transport_attempt {
 	bool (*may_connect)(void *context, struct slice host);
 	void *context;
 
-	/* Results. */
+	/* The following members are results. */
 	bool is_destination_down; /* no server completed a greeting, which is not this mail's fault
 				   */
 	bool is_throttled;        /* a server has answered 421 or 4.7.x, and none took the mail */
@@ -105,8 +105,8 @@ bool transport_has_inbound(const struct transport *transport);
 struct inbound_domain {
 	struct slice name;
 	const char *route; /* the name of a route that lists the domain */
-	/* the name of the route that gets the domain's mail; the same pointer as `route` if they
-	 * are the same route */
+	/* The name of the route that gets the domain's mail. It is the same pointer as `route` if
+	 * both name the same route. */
 	const char *first_route;
 };
 
