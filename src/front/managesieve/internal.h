@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within front/managesieve only. */
+/* Declares what the files of front/managesieve share. */
 
 #include "users/auth/auth.h"
 #include "front/managesieve/managesieve.h"

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Private to front/smtp. */
+/* Declares what the files of front/smtp share. */
 
 #include "users/auth/auth.h"
 #include "mta/envelope/smtp_parameters.h"
@@ -23,9 +23,8 @@ struct envelope {
 	bool is_counted;              /* the mail has been counted for health */
 	bool is_broken;               /* a chunk was refused, so the rest are too */
 	struct smtp_firings *firings; /* the rules that fired at MAIL and RCPT */
-	/* the results of smtp.mx_checks, during the last command */
-	const struct auth_results *auth;
-	struct slice gateway_client; /* the address that a gateway has named; may be empty */
+	const struct auth_results *auth; /* smtp.mx_checks' results, during the last command */
+	struct slice gateway_client;     /* the address that a gateway has named; may be empty */
 };
 
 struct smtp {
@@ -41,8 +40,8 @@ struct smtp {
 	char *login; /* the account's address, once a rule or a filter has needed it */
 	struct smtp_firings *firings; /* the rules that fired before MAIL */
 	uint64_t errors;
-	/* These name the cause of the current command's refusal, until smtp_log_refusal() takes
-	 * them. */
+	/* These members name the cause of the current command's refusal, until smtp_log_refusal()
+	 * takes them. */
 	const char *refusing_rule;
 	struct slice drop_list_owner;
 };
@@ -70,7 +69,6 @@ enum step smtp_greet(struct op *op, struct session *session);
 enum step smtp_execute(struct op *op, struct session *session, struct command *command);
 void smtp_closed(struct op *op, struct session *session);
 
-/* Is sending on? */
 static inline bool smtp_sends(const struct smtp *smtp)
 {
 	return smtp->service->delivery.queue != NULL;

@@ -52,10 +52,9 @@ struct list_request {
 /* A candidate for the response: a mailbox, or a subscribed name without one. */
 struct entry {
 	struct slice path;
-	const struct mailbox_status *mailbox; /* NULL: no such mailbox */
-	/* the metadata of the mailbox's account, if requested */
-	const struct access_metadata *metadata;
-	const struct access_mailbox *access; /* set if `mailbox` is */
+	const struct mailbox_status *mailbox;   /* NULL: no such mailbox */
+	const struct access_metadata *metadata; /* the account's metadata, if requested */
+	const struct access_mailbox *access;    /* set if `mailbox` is */
 	bool is_root;   /* only a level of the hierarchy: a namespace, a user, a deleted parent */
 	bool is_hidden; /* such a level in another account; shown only if no child is shown */
 	bool has_children;

@@ -39,7 +39,7 @@ enum notify_event {
 struct notify_group {
 	enum notify_filter filter;
 	unsigned events;     /* 0: NONE */
-	struct slice *paths; /* of SUBTREE and MAILBOXES */
+	struct slice *paths; /* the names after SUBTREE or MAILBOXES */
 	size_t path_count;
 	struct slice items; /* the FETCH items for each new message; may be empty */
 };

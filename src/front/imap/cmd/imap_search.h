@@ -35,7 +35,7 @@ struct search_request {
 	struct search_node *root; /* SEARCH_AND */
 	bool is_extended;         /* the command has RETURN */
 	unsigned returns;
-	struct query_page page; /* of PARTIAL */
+	struct query_page page; /* the range of PARTIAL */
 	bool uses_modseq;
 	bool has_fuzzy;      /* some key has FUZZY */
 	unsigned fuzzy_keys; /* FUZZY keys enclosing the one being parsed */

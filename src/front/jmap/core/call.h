@@ -50,7 +50,8 @@ struct jmap_capability {
 	bool is_personal;                  /* only the user's own account has the capability */
 	bool excludes_delegates;           /* a delegate does not get the capability */
 	const struct jmap_method *methods; /* ends with an empty row; may be NULL */
-	/* For push: adds the state of each of its data types in call->account. May be NULL. */
+	/* Adds the state of each of the capability's data types in call->account, for push. May be
+	 * NULL. */
 	struct error *(*add_states)(struct jmap_call *call, json_t *states);
 };
 
@@ -83,7 +84,7 @@ MUST_CHECK struct error *jmap_error(
 	struct jmap_call *call, const char *type, const char *format, ...) PRINTF_LIKE(3, 4);
 #define jmap_fail(...) op_error_certain(jmap_error(__VA_ARGS__))
 
-/* The SetError invalidProperties. */
+/* Makes the SetError invalidProperties. */
 MUST_CHECK struct error *jmap_property_error(
 	struct jmap_call *call, const char *property, const char *format, ...) PRINTF_LIKE(3, 4);
 #define jmap_fail_property(...) op_error_certain(jmap_property_error(__VA_ARGS__))
@@ -107,7 +108,7 @@ MUST_CHECK struct error *jmap_argument_string(
 	struct jmap_call *call, const char *name, const char **value);
 MUST_CHECK struct error *jmap_argument_object(
 	struct jmap_call *call, const char *name, json_t **value);
-/* An array of strings. */
+/* Reads an argument that is an array of strings. */
 MUST_CHECK struct error *jmap_argument_strings(
 	struct jmap_call *call, const char *name, json_t **value);
 

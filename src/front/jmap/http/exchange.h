@@ -35,7 +35,7 @@ struct route {
 	enum lane lane;
 	enum jmap_slot slot; /* only a route with a slot reads a body */
 	bool is_websocket;
-	/* the route needs calendars.status_path, and has its own login protocol */
+	/* The route needs calendars.status_path, and has its own login protocol. */
 	bool is_for_calendars;
 };
 
@@ -50,7 +50,7 @@ struct exchange {
 	uint64_t arrived_ns;
 	uint64_t begun_ns; /* the start of the request, and later of its body */
 
-	/* The request */
+	/* The following members describe the request. */
 	const struct route *route;
 	const struct http_document *posted_to; /* set instead of a route; needs no login */
 	struct buf posted;
@@ -69,7 +69,7 @@ struct exchange {
 	uint64_t body_bytes;
 	bool sends_mail; /* set by the route, which then runs again in LANE_DELIVER */
 
-	/* The response */
+	/* The following members describe the response. */
 	unsigned status; /* 0: none yet */
 	struct {
 		const char *name, *value;

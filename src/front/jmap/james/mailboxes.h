@@ -17,6 +17,7 @@ MUST_CHECK struct error *james_mailboxes_extend(
 MUST_CHECK struct error *james_rights_take(struct jmap_call *call,
 	const struct jmap_mailbox *mailbox, json_t *patch, json_t **ret_changes);
 
-/* One commit for each grantee. Sets *inout_has_committed after the first. */
+/* Applies the changes with one commit for each grantee. Sets *inout_has_committed after the
+ * first. */
 MUST_CHECK struct error *james_rights_apply(struct jmap_call *call,
 	const struct jmap_mailbox *mailbox, json_t *changes, bool *inout_has_committed);

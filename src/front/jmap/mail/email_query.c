@@ -18,7 +18,7 @@ struct email_query {
 	bool collapses;
 	struct buf found; /* pointers to messages */
 	size_t wanted;    /* the query may stop when it has found this many */
-	/* A query by date may also stop after this message's position. It may be NULL. */
+	/* If this is not NULL, a query by date may also stop after this message's position. */
 	const struct catalog_message *last;
 };
 

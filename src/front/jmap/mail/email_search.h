@@ -21,7 +21,7 @@ struct email_search {
 	const struct jmap_call *call;
 	const struct catalog *catalog;
 	struct hash_map folders; /* struct folder_search, by condition and folder */
-	/* the searches that email_search_check_moves() has not seen */
+	/* The searches that email_search_check_moves() has not seen. */
 	struct folder_search *unchecked;
 	struct {
 		struct folder_search *search;
@@ -42,6 +42,6 @@ MUST_CHECK struct error *email_search_read_page(struct email_search *all);
  * have been missed, and *ret_has_moved says that the search must be repeated. */
 MUST_CHECK struct error *email_search_check_moves(struct email_search *all, bool *ret_has_moved);
 
-/* For the code in query/, which works on one folder at a time. */
+/* Makes the scope for the code in query/, which works on one folder at a time. */
 struct query_scope email_query_scope(
 	const struct jmap_call *call, const struct catalog_folder *folder);

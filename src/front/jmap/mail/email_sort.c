@@ -10,7 +10,7 @@
 /* Longer texts are compared by this many leading bytes, which bounds the memory for each Email. */
 #define TEXT_KEY_MAX 200
 
-/* In the order of JMAP_EMAIL_SORTS. */
+/* The properties are in the order of JMAP_EMAIL_SORTS. */
 enum { RECEIVED_AT, SIZE, FROM, TO, SUBJECT, SENT_AT, HAS_KEYWORD, ALL_IN_THREAD, SOME_IN_THREAD };
 
 static const enum sort_key stored_keys[] = {[FROM] = SORT_DISPLAYFROM,

@@ -13,7 +13,8 @@ MUST_CHECK struct error *jmap_catalog_read_state(
 
 const char *jmap_state_text(struct arena *arena, struct catalog_state state);
 
-/* For the struct jmap_setter of a method that changes Emails. */
+/* This is the `has_only_own_changes` function of struct jmap_setter for a method that changes
+ * Emails. */
 bool jmap_has_only_own_commits(
 	struct jmap_call *call, const char *old_state, const char *new_state);
 

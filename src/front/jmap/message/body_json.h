@@ -19,5 +19,5 @@ struct body_view {
 json_t *body_part_json(const struct body_view *view, const struct body_part *part);
 json_t *body_parts_json(const struct body_view *view, const struct part_list *list);
 
-/* The property "bodyValues". */
+/* Builds the property "bodyValues". */
 json_t *body_values_json(const struct body_view *view);

@@ -33,7 +33,7 @@ struct header_fields {
 /* Skips lines that are not fields. */
 struct header_fields header_fields_read(struct arena *arena, struct slice header);
 
-/* The property "headers". */
+/* Builds the property "headers". */
 json_t *header_fields_json(struct rendering *r, struct header_fields fields);
 
 json_t *header_property_json(

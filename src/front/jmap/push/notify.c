@@ -152,7 +152,8 @@ static struct error *send_code(struct op *op, struct notifier *notifier, struct 
 	return NULL;
 }
 
-/* One message per account stays below the size that every push service accepts. */
+/* Sends one message for each account, so that each stays below the size that every push service
+ * accepts. */
 static struct error *send_changes(struct op *op, struct notifier *notifier,
 	struct notify_round *round, const struct jmap_user *user, struct subscription *to,
 	json_t *current)

@@ -19,8 +19,8 @@ struct notifier {
 
 struct notify_round {
 	struct account_id user;
-	/* struct uuid: the subscriptions whose verification codes must be sent; each is removed
-	 * once its code is sent */
+	/* The ids (struct uuid) of the subscriptions whose verification codes must be sent. An id
+	 * is removed once its code is sent. */
 	struct buf unverified;
 	bool must_retry;
 	uint64_t pause_s; /* the pause that a push service has asked for */

@@ -16,7 +16,7 @@ struct push_stream {
 	const struct jmap_service *service;
 	struct jmap_user user;
 	uint64_t begun_ns;   /* before the login was checked */
-	uint64_t expires_us; /* of the login; 0: never */
+	uint64_t expires_us; /* when the login expires; 0: never */
 	const char *mechanism;
 	char *head; /* the HTTP response's status line and headers, without the empty line */
 
@@ -39,7 +39,7 @@ struct push_stream *push_stream_new(const struct protocol *protocol,
 	const struct jmap_service *service, const struct jmap_user *user);
 void push_stream_free(struct push_stream *stream);
 
-/* For struct relay_successor. It takes over the context, which is the stream. */
+/* The callback for struct relay_successor. It takes over `context`, which is the stream. */
 void push_stream_adopt(void *context, struct connection *connection);
 
 extern const struct protocol push_events_protocol;          /* with chunked framing */

@@ -51,8 +51,8 @@ struct error *subscriptions_read(struct op *op, struct engine *engine, struct ac
 	return NULL;
 }
 
-/* Versions count up from the time of creation, so a delete, whose version is the current time,
- * wins. */
+/* Versions count up from the time of creation, so a delete, whose version is based on the current
+ * time, wins. */
 static struct error *put(struct op *op, struct engine *engine,
 	const struct subscription *subscription, enum push_row_kind kind, struct slice value,
 	uint64_t *inout_version)

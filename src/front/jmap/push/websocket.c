@@ -49,7 +49,7 @@ static ssize_t write_output(
 
 static void close_with(struct websocket *socket, uint16_t code)
 {
-	/* fails if a close is already queued */
+	/* The call fails if a close frame is already queued. */
 	(void)wslay_event_queue_close(socket->frames, code, NULL, 0);
 	socket->is_closing = true;
 }

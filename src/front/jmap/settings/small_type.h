@@ -8,7 +8,7 @@
 struct jmap_listing {
 	json_t *objects; /* an array, which the request owns */
 	const char *state;
-	/* For a type that is stored in a document. */
+	/* These members are set for a type that is stored in a document. */
 	struct blob_id version;
 	struct journal journal;
 };
