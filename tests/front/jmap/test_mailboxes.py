@@ -21,6 +21,20 @@ def listed(user, command):
     return [line.decode().split(' "/" ')[1].strip('"') for line in ok(command('""', "*")) if line]
 
 
+def test_one_or_two_mailboxes_are_as_in_the_whole_list(both):
+    for name in ("A/B/C", "A/D", "Gone/Child", "Z"):
+        ok(both.imap.create(name))
+    ok(both.imap.create("Later (USE (\\Sent))"))
+    ok(both.imap.delete("Gone"))
+    both.append(folder="A/B")
+    whole = both.call("Mailbox/get")
+    for first in whole["list"]:
+        for chosen in ([first], [whole["list"][-1], first] if first != whole["list"][-1] else []):
+            got = both.call("Mailbox/get", ids=[one["id"] for one in chosen])
+            assert (got["list"], got["state"], got["notFound"]) == (chosen, whole["state"], [])
+    assert both.call("Mailbox/get", ids=[both.mailbox("INBOX"), "none"])["notFound"] == ["none"]
+
+
 def test_ids_roles_and_counts_agree_with_imap(both):
     inbox = both.mailbox("INBOX")
     assert f"MAILBOXID ({inbox})".encode() in ok(both.imap.status("INBOX", "(MAILBOXID)"))[0]

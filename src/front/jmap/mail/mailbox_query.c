@@ -34,6 +34,16 @@ static bool is_changed_by_others(const struct jmap_mailbox *mailbox, const struc
 	       (mailbox->status.special_use && found->has_changed_special_use);
 }
 
+/* Returns false if is_changed_by_others() holds for no Mailbox, so that none must be read. */
+static bool may_change_others(const struct catalog_changes *found)
+{
+	for (size_t i = 0; i < found->folders.count; i++)
+		if (found->folders.items[i].kind == CHANGE_CREATED)
+			return true;
+	return found->subscription_count || found->has_deleted_folder ||
+	       found->has_changed_special_use;
+}
+
 static struct change_list mailbox_changes(
 	struct jmap_call *call, const struct jmap_mailboxes *list, const struct jmap_delta *delta)
 {
@@ -66,8 +76,14 @@ struct error *jmap_mailbox_changes(struct jmap_call *call)
 	struct jmap_changes changes;
 	struct jmap_delta delta;
 	TRY(jmap_changes_begin(call, &changes));
-	TRY(jmap_mailboxes_open(call, &catalog, &list, &state));
+	const bool is_own = principal_owns(call->user->who, call->account);
+	TRY(is_own ? jmap_catalog_open(call, call->account, &catalog)
+		   : jmap_mailboxes_open(call, &catalog, &list, &state));
+	if (is_own)
+		state = catalog_state(catalog);
 	TRY(jmap_delta_find(call, catalog, state, changes.old_state, &delta));
+	if (is_own && may_change_others(&delta.found))
+		TRY(jmap_mailboxes_read(call, &list));
 	const struct change_list all = mailbox_changes(call, &list, &delta);
 	bool only_counts = all.count > 0;
 	for (size_t i = 0; i < all.count; i++)
