@@ -16,6 +16,8 @@
  * The others are looked for in the messages. */
 #define NARROWED_TEXTS_ALWAYS 32
 #define NARROWING_NS (2 * NS_PER_S)
+/* Reading one message costs about as much as further queries of a local index for this many. */
+#define MESSAGES_PER_READ 200
 
 /* Returns the text to look up. An empty HEADER key tests for the field, so its name is the
  * needle. */
@@ -80,7 +82,7 @@ static bool may_ask(const struct narrowing *narrowing)
 static unsigned fields_of_one_text(const struct search_node *node)
 {
 	unsigned fields = 0;
-	if (node->kind != SEARCH_OR)
+	if (node->kind != SEARCH_OR || !node->first || !node->first->next)
 		return 0;
 	for (const struct search_node *key = node->first; key; key = key->next) {
 		bool is_text = key->kind == SEARCH_HEADER || key->kind == SEARCH_BODY;
@@ -96,15 +98,18 @@ static unsigned fields_of_one_text(const struct search_node *node)
 static void narrow(struct op *op, const struct query_scope *scope, const struct snapshot *now,
 	struct search_node *node, const struct search_narrowing *known, struct narrowing *narrowing)
 {
-	/* Each query of a remote index takes several requests. The candidates for all the fields
-	 * include those for each, but do not show which field has the text. */
-	const unsigned fields = search_is_shared(scope->search) ? fields_of_one_text(node) : 0;
+	/* The candidates for all the fields include those for each, but do not show which field has
+	 * the text, so each must be read. That is cheaper than a query for each field if they are
+	 * few, or if the index is remote. */
+	const unsigned fields = fields_of_one_text(node);
 	struct search_narrowing of_all;
 	if (fields && may_ask(narrowing)) {
 		search_narrow(
 			op, scope->search, scope->account, now, fields, node->first->text, &of_all);
 		uid_set_init(&of_all.sure, &op->arena);
-		known = &of_all;
+		if (search_is_shared(scope->search) ||
+			uid_set_size(&of_all.maybe) * MESSAGES_PER_READ <= snapshot_count(now))
+			known = &of_all;
 	}
 	if (node->cost == SEARCH_COSTS_CONTENT && !node->first) {
 		ask_for_attached(op, scope, node);

@@ -63,6 +63,17 @@ def test_every_window_is_a_part_of_the_whole_result(both, small_account):
 
 
 @pytest.mark.full
+def test_a_rare_word_is_found_in_each_field_of_a_large_folder(both):
+    """The index is then asked once for all the fields."""
+    words = {"From": "quince", "To": "medlar", "Cc": "loquat", "Bcc": "sorrel", "Subject": "damson", "X_Other": "yuzu"}
+    with both.server.reloaded({"search.small_account": "0", "search.batch": "1"}):
+        both.append_many(400)
+        ids = {word: [both.append(message(**{field: f"{word}@example.net"}))] for field, word in words.items()}
+        ids |= {"yuzu": [], "rambutan": [both.append(message(body="rambutan"))], "absent": []}
+        both.server.settle()
+        assert {word: both.query(filter={"text": word}) for word in ids} == ids
+
+
 def test_more_candidates_than_a_page_and_more_answers_than_are_kept(both):
     both.append_many(205)
     everything = both.query()
