@@ -225,10 +225,6 @@ struct snapshot *snapshot_cached(struct mail_store *store, struct mailbox_id mai
 MUST_CHECK struct error *step_modseq(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq);
 
-/* Commits an empty change that records the idempotency key `key` in the log. */
-MUST_CHECK struct error *commit_key(
-	struct op *op, struct mail_store *store, struct account_id account, struct slice key);
-
 /* Read repair, for operations that find damage. If *ret_repaired is set, the caller should retry.
  * After an attempt that repairs nothing, further attempts are suppressed for a few seconds. */
 MUST_CHECK struct error *read_repair_messages(struct op *op, struct mail_store *store,

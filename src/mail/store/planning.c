@@ -60,10 +60,3 @@ struct error *step_modseq(
 	*ret_modseq = step.modseq;
 	return NULL;
 }
-
-struct error *commit_key(
-	struct op *op, struct mail_store *store, struct account_id account, struct slice key)
-{
-	struct commit_change step = {.plan = plan_step, .once_key = key};
-	return commit_run(op, store->commit, account, &step);
-}
