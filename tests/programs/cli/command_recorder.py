@@ -54,6 +54,8 @@ def response_to(method, path, is_first_page):
         "grant_code": "G",
         "next": None,
     }
+    if re.fullmatch("/v1/users/.*/uidvalidity/renew", path):
+        return {"outcome": "renewed"}
     if method != "GET" and last != "test":
         if re.search("^/v1/queue|repositories.*expire|dead-letters$", path):
             return {"recipients": 2, "mails": 2, "redelivered": 2, "deleted": 2, "next": "P" if is_first_page else None}
