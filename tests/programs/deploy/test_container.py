@@ -118,7 +118,7 @@ def test_a_new_machine_comes_back_from_the_two_archives(tmp_path, site, user):
 
     with Container(tmp_path / "new", site[0], user) as new:
         new.variables = old.variables
-        unpack = new.command("tar", "-C", "/var/backups/holdfast", "-x", "--no-overwrite-dir")
+        unpack = new.command("tar", "-C", "/var/backups/holdfast", "-x", "--strip-components=1")
         subprocess.run(unpack, input=backup, check=True)
         subprocess.run(new.command("tar", "-C", "/var/lib/holdfast", "-x"), input=etc, check=True)
         new.ctl("restore")
