@@ -6,12 +6,15 @@ import json
 import os
 import poplib
 import signal
+import subprocess
 
 import pytest
 
+from programs.cli.command_recorder import stand_in
 from support import control, importing
 from support.backups import ALICE, BOB, back_up, backing_up, largest_file, noise, with_users
 from support.planted import Planted
+from support.server import HOLDFASTCTL
 from support.tasks import end_of
 from support.vault import expunge, fetch_all, listed
 
@@ -69,6 +72,27 @@ def test_an_import_takes_few_commits_and_is_recognised_without_its_manifest(site
     assert counts(import_mails(site, [*MAILS, MAILS[0]])) == (1, COUNT, 0)
     assert inbox(site) == [*MAILS, MAILS[0]]
     site.ctl("import", "verify", manifest, ALICE)
+
+
+def test_a_signal_waits_until_the_manifest_has_the_batch(tmp_path):
+    """Otherwise a message that moves at the source before the next run would arrive twice."""
+    source, manifest = tmp_path / "source", tmp_path / "manifest"
+    (source / "cur").mkdir(parents=True)
+    for number, mail in enumerate(MAILS):
+        (source / f"cur/{1700000000 + number}.file{number}:2,S").write_bytes(mail)
+
+    def respond(_method, path, _is_first_page):
+        if not path.endswith("/imports/messages"):
+            return {}
+        command.send_signal(signal.SIGTERM)
+        return {"messages": [{"uidvalidity": 1, "uid": uid} for uid in range(1, 51)], "wanted_bytes": 1 << 20}
+
+    with stand_in(respond) as server:
+        command = subprocess.Popen(
+            [HOLDFASTCTL, "--data", server.folder, "import", "maildir", source, ALICE, "--manifest", manifest]
+        )
+        assert command.wait(60) == -signal.SIGTERM
+    assert len(manifest.read_text().splitlines()) == 50
 
 
 def test_a_refused_message_is_named_and_costs_no_other(site):
@@ -164,8 +188,10 @@ def test_an_export_fetches_ranges_and_later_only_what_is_missing(site):
 
 
 def test_a_response_has_at_most_100_messages_and_4_mib(site):
-    import_mails(site, MAILS + [noise(f"large {number}", 1_500_000) for number in range(3)])
-    for uids, expected in (("1/999", 100), (f"{COUNT + 1}/999", 2), ("3/4", 2), ("4/3", 0)):
+    large = [noise(f"large {number}", 1_500_000) for number in range(3)]
+    import_mails(site, [*MAILS, *large, noise("huge", 4_300_000)])
+    ranges = {"1/999": 100, f"{COUNT + 1}/999": 2, f"{COUNT + 4}/999": 1, "3/4": 2, "4/3": 0}
+    for uids, expected in ranges.items():
         answer = control.request(site.data, "GET", f"/v1/users/{ALICE}/contents/{uids}?mailbox=INBOX")[1]
         assert answer.count("Subject: ") == expected
 
@@ -257,6 +283,18 @@ def test_a_restore_that_crashes_within_a_batch_is_resumed(site, source, tmp_path
 
     assert end_of(site.start(), task)["state"] == "done"
     assert sorted(inbox(site)) == sorted(POISONED)
+
+
+def test_two_restores_make_no_duplicates_of_many_mails_with_one_date(site):
+    mails = [b"Subject: %03d\r\n\r\n" % number for number in range(260)]
+    with site.imap() as client:
+        for mail in mails:
+            assert client.append("INBOX", None, '"01-Jan-2020 12:00:00 +0000"', mail)[0] == "OK"
+    back_up(site)
+    delete_all(site)
+    for source in ("backup", "vault"):
+        assert restore(site, source)["state"] == "done"
+    assert sorted(inbox(site)) == mails and not listed(site)
 
 
 def test_purged_mail_in_a_batch_stays_out_of_a_restore(site):

@@ -2,6 +2,7 @@
 
 #include "programs/holdfastctl/transfer/import.h"
 
+#include <signal.h>
 #include <stdlib.h>
 
 #include "node/ahead.h"
@@ -339,7 +340,7 @@ static struct error *finish_waiting(
 	return note_uidl(op, import, &one->message);
 }
 
-static struct error *add_waiting(struct op *op, struct import *import)
+static struct error *store_waiting(struct op *op, struct import *import)
 {
 	const struct arena_mark mark = arena_mark(&op->arena);
 	struct ctl_reply reply = {0};
@@ -354,6 +355,33 @@ static struct error *add_waiting(struct op *op, struct import *import)
 	json_decref(reply.json);
 	arena_done(&import->arena);
 	import->waiting_count = import->waiting_bytes = 0;
+	return err;
+}
+
+static volatile sig_atomic_t delayed_signal;
+
+static void delay_signal(int number)
+{
+	delayed_signal = number;
+}
+
+/* A signal ends the command only once the manifest has the batch. Otherwise the next run would take
+ * those of its messages that have moved at the source for new ones. A second signal ends the
+ * command at once, in case the server hangs. */
+static struct error *add_waiting(struct op *op, struct import *import)
+{
+	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+	const struct sigaction delaying = {
+		.sa_handler = delay_signal, .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
+	struct sigaction former[ARRAY_SIZE(signals)];
+	for (size_t i = 0; i < ARRAY_SIZE(signals); i++)
+		sigaction(signals[i], &delaying, &former[i]);
+	struct error *err = store_waiting(op, import);
+	for (size_t i = 0; i < ARRAY_SIZE(signals); i++)
+		sigaction(signals[i], &former[i], NULL);
+	if (delayed_signal)
+		raise(delayed_signal);
+	delayed_signal = 0;
 	return err;
 }
 
