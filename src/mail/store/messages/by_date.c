@@ -198,8 +198,10 @@ static struct engine_range range_of_dates(struct arena *arena, const struct roun
 		key_date(arena, &(struct date_key){last_us + 1}), limit, .backwards = true};
 }
 
+#define CLOSE_ROWS_MAX 200
+
 /* Gives the round the last `limit` stored rows of each date, and perhaps rows of dates in between.
- * One scan is enough if the dates are so close that it does not reach the limit. */
+ * One scan is enough if the dates are so close that it finds fewer than CLOSE_ROWS_MAX. */
 static struct error *read_dates(
 	struct op *op, struct round *r, const uint64_t *dates_us, size_t count, size_t limit)
 {
@@ -212,10 +214,10 @@ static struct error *read_dates(
 	}
 	const bool are_close = count > 1 && date_period(first_us) == date_period(last_us);
 	if (are_close) {
-		ranges[0] = range_of_dates(arena, r, first_us, last_us, limit);
+		ranges[0] = range_of_dates(arena, r, first_us, last_us, CLOSE_ROWS_MAX);
 		TRY(engine_scan_many(r->store->engine, op, ranges, 1));
 	}
-	if (are_close && ranges[0].rows.count < limit) {
+	if (are_close && ranges[0].rows.count < CLOSE_ROWS_MAX) {
 		count = 1;
 	} else {
 		for (size_t i = 0; i < count; i++)

@@ -6,8 +6,9 @@
 #include "mail/store/internal.h"
 
 #define READ_BATCH 100
-/* The limit on stored rows with the same INTERNALDATE that are compared, newest first. */
-#define COMPARED_MAX 200
+/* The limit on stored rows with the same INTERNALDATE that are compared, newest first. Each batch
+ * of a restore compares them again, so the time grows with their square. */
+#define COMPARED_MAX 10000
 
 static struct error *read_batch(struct op *op, struct engine *engine, const struct message_id *ids,
 	size_t count, struct message_id *ret_origins)
