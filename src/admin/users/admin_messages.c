@@ -50,7 +50,8 @@ static const struct admin_field added_fields[] = {
 	{0},
 };
 static const struct admin_field batch_fields[] = {
-	{"messages", ADMIN_LIST, "Up to 50, in the order of their UIDs",
+	{"messages", ADMIN_LIST,
+		"Up to 50, each with the fields of a single import, in the order of their UIDs",
 		.fields = new_message_fields},
 	{0}};
 static const struct admin_field added_batch_fields[] = {
@@ -59,7 +60,8 @@ static const struct admin_field added_batch_fields[] = {
 		.fields = added_fields},
 	{"refusal", ADMIN_TEXT, "Why that message was refused; the later ones were not tried",
 		ADMIN_OPTIONAL},
-	{"wanted_bytes", ADMIN_NUMBER, "How much mail to send next time on the control socket"},
+	{"wanted_bytes", ADMIN_NUMBER,
+		"The best size for the next batch; only the control socket accepts over 1 MiB"},
 	{0}};
 static const struct admin_field upload_fields[] = {
 	{"contents", ADMIN_TEXTS, "Up to 50 messages of up to 1 MiB, in base64", 0, 1,
@@ -415,7 +417,7 @@ static struct error *get_contents(struct admin_request *request)
 	for (uint64_t bytes = 0;
 		fitting < count && (bytes += messages[fitting].size) <= CONTENTS_BYTES_MAX;)
 		fitting++;
-	write_contents(request, messages, fitting);
+	write_contents(request, messages, count ? MAX_OF(fitting, 1) : 0);
 	request->content_type = "application/octet-stream";
 	return NULL;
 }
@@ -500,7 +502,7 @@ static const struct admin_route routes[] = {
 	{"GET", "v1/users/{address}/messages/{uid}/content", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "Returns a message's content", mailbox_query, NULL, NULL, "message/rfc822", .is_audited = true},
 	{"POST", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_message, "Imports a message into a mailbox", NULL, new_message_fields, added_fields},
 	{"POST", "v1/users/{address}/imports/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, add_messages, "Imports several messages in their order, until one is refused", NULL, batch_fields, added_batch_fields},
-	{"GET", "v1/users/{address}/contents/{uid}/{last_uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_contents, "Returns the first 100 messages of a UID range, up to 4 MiB, each after a line with its UID and size; unreadable ones are left out", mailbox_query, NULL, NULL, "application/octet-stream", .is_audited = true},
+	{"GET", "v1/users/{address}/contents/{uid}/{last_uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_contents, "Returns the first 100 messages of a UID range, up to 4 MiB or one larger message, each after a line with its UID and size; unreadable ones are left out", mailbox_query, NULL, NULL, "application/octet-stream", .is_audited = true},
 	{"POST", "v1/users/{address}/imports/uploads", ADMIN_ADMIN, ADMIN_SERVER, 200, upload_contents, "Uploads messages to the bucket side by side, before they are imported through this node within five minutes", NULL, upload_fields, uploaded_fields},
 	{"GET", "v1/users/{address}/messages/{uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_message, "Shows a message's SHA-256, flags and date", mailbox_query, NULL, message_fields, .is_audited = true},
 };
