@@ -253,7 +253,7 @@ static void append_missing(struct op *op, struct restoring *r)
 	}
 }
 
-/* An error that this returns leaves no message done. */
+/* After an error from this function, no message of the batch counts as restored. */
 static struct error *restore_batch(struct op *op, struct restoring *r)
 {
 	TRY(read_requests(op, r));
@@ -262,12 +262,13 @@ static struct error *restore_batch(struct op *op, struct restoring *r)
 
 	/* Mail on legal hold also stays in the vault if it is restored to another account, because
 	 * that account could purge its copy. */
-	bool stays = false;
+	bool is_on_hold = false;
 	if (!ID_EQUAL(r->account, r->target))
-		TRY(account_is_on_hold(op, r->store, r->account, &stays));
+		TRY(account_is_on_hold(op, r->store, r->account, &is_on_hold));
 	TRY(find_restored(op, r));
 	append_missing(op, r);
-	return stays ? NULL : mark_restored(op, r->store, r->ids, r->rows, r->is_logged, r->count);
+	return is_on_hold ? NULL
+			  : mark_restored(op, r->store, r->ids, r->rows, r->is_logged, r->count);
 }
 
 static struct restoring *restore(struct op *op, struct mail_store *store, struct account_id account,

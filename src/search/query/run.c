@@ -16,7 +16,8 @@
  * The others are looked for in the messages. */
 #define NARROWED_TEXTS_ALWAYS 32
 #define NARROWING_NS (2 * NS_PER_S)
-/* Reading one message costs about as much as further queries of a local index for this many. */
+/* Reading one message costs about as much as scanning the signatures of this many messages once for
+ * each field. */
 #define MESSAGES_PER_READ 200
 
 /* Returns the text to look up. An empty HEADER key tests for the field, so its name is the

@@ -34,7 +34,7 @@ static bool is_changed_by_others(const struct jmap_mailbox *mailbox, const struc
 	       (mailbox->status.special_use && found->has_changed_special_use);
 }
 
-/* Returns false if is_changed_by_others() holds for no Mailbox, so that none must be read. */
+/* Returns false if is_changed_by_others() holds for no Mailbox, so the list need not be read. */
 static bool may_change_others(const struct catalog_changes *found)
 {
 	for (size_t i = 0; i < found->folders.count; i++)

@@ -280,7 +280,7 @@ static struct error *read_idempotency_row(struct op *op, struct append *append)
 	return take_idempotency_row(op, append, &read);
 }
 
-/* The reads of the thread lookup have room for one more. */
+/* The thread lookup allocates one spare element of `reads`, which takes the idempotency row. */
 size_t append_list_reads(struct op *op, struct append *append)
 {
 	size_t count = append->threads.read_count;
@@ -480,7 +480,7 @@ static struct error *put_while_writing_rows(struct op *op, struct append *append
 	return put.err ? put.err : err;
 }
 
-static bool leaves_rows(const struct append *append)
+static bool only_stages_rows(const struct append *append)
 {
 	return append->leaves_rows || engine_is_atomic(append->store->engine);
 }
@@ -499,11 +499,11 @@ static struct error *store_content(
 	TRY(stage_rows(op, append->store, part, sha256, staged));
 	if (request->shared)
 		TRY(stage_own_part(op, append, part, staged));
-	if (!leaves_rows(append) && waits_elsewhere) {
+	if (!only_stages_rows(append) && waits_elsewhere) {
 		err = put_while_writing_rows(op, append, part, sha256, staged);
 	} else {
 		err = put_content(op, append, part, sha256, staged);
-		if (!err && !leaves_rows(append)) {
+		if (!err && !only_stages_rows(append)) {
 			err = write_rows(op, append, part, staged);
 			part->is_put |= !err || !error_nothing_written(err);
 		}
@@ -555,7 +555,7 @@ struct error *append_store(struct op *op, struct append *append, struct mutation
 	if (is_parallel)
 		TRY(parallel_each(op, append->part_count, store_early, append));
 	for (size_t i = 0; i < append->part_count; i++) {
-		if (leaves_rows(append))
+		if (only_stages_rows(append))
 			TRY(store_content(op, append, &append->parts[i], staged));
 		else if (!is_parallel)
 			TRY(store_early(op, append, i));

@@ -15,7 +15,7 @@ struct member {
 	struct part part;
 	struct suspect_guard guard;
 	struct mutations staged;
-	struct commit_change alone;           /* the change that mailbox_append() would commit */
+	struct commit_change unbatched;       /* the change that mailbox_append() would commit */
 	const struct commit_change *previous; /* NULL: the member is the first */
 };
 
@@ -115,16 +115,16 @@ static struct error *plan_in_order(struct op *op, struct commit_plan *plan, void
 	const struct member *member = context;
 	if (member->previous && member->previous->err)
 		return op_fail(op, ERR_UNAVAILABLE, "an earlier message of the batch has failed");
-	return member->alone.plan(op, plan, member->alone.context);
+	return member->unbatched.plan(op, plan, member->unbatched.context);
 }
 
 static void commit_all(struct op *op, struct batch *batch)
 {
 	for (size_t i = 0; i < batch->count; i++) {
 		struct member *member = &batch->members[i];
-		member->alone = append_change(op, &member->append, &member->staged);
+		member->unbatched = append_change(op, &member->append, &member->staged);
 		member->previous = i ? &batch->changes[i - 1] : NULL;
-		batch->changes[i] = member->alone;
+		batch->changes[i] = member->unbatched;
 		batch->changes[i].plan = plan_in_order;
 		batch->changes[i].context = member;
 	}
@@ -175,7 +175,8 @@ static struct error *append_some(struct op *op, struct mail_store *store,
 	size_t *inout_done)
 {
 	struct member *members = ARENA_ARRAY(&op->arena, struct member, count);
-	/* The caller's last read must not take the blame for a crash on another message. */
+	/* The crash guard of the message that the caller read last must end here, or a crash on
+	 * another message would be counted against it. */
 	suspect_end_reading(NULL);
 	count = count > 1 ? enter_guards(op, members, requests, count) : 0;
 	if (!count) {
