@@ -23,7 +23,7 @@ struct error *task_accept_loss_step(struct op *op, struct task_run *run, bool *r
 	/* Whatever was given up is reported, also if a later step failed. */
 	for (size_t i = 0; i < report.finding_count; i++)
 		task_add_finding(run, slice_from_cstr(report.findings[i]));
-	/* It is not repeated unattended. */
+	/* The runner would retry a temporary error, but a loss must not be accepted unattended. */
 	if (err && (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT ||
 			   err->kind == ERR_UNCERTAIN))
 		return op_fail(op, ERR_INVALID,

@@ -1,6 +1,6 @@
-/* The unfinished file is the task's only state, so a node that lacks it simply begins again. The
- * task ends when every folder is written up to its UIDNEXT, so it also finds mail that is moved
- * meanwhile. */
+/* Writes an account's mail to a ZIP file. The unfinished file is the task's only state, so a node
+ * that lacks the file begins again. The task ends when every folder is written up to its UIDNEXT,
+ * so the archive also gets mail that is moved meanwhile. */
 
 #include "jobs/task/archive_kind.h"
 
@@ -25,7 +25,7 @@
 
 #define PAGE_MESSAGES 100
 
-/* The ids of James's extra fields, and the values of the last. */
+/* The ids of James's extra fields in a ZIP entry. enum entry_type has the values of EXTRA_TYPE. */
 #define EXTRA_SIZE "aj"
 #define EXTRA_UID "ak"
 #define EXTRA_MESSAGE "al"
@@ -53,7 +53,8 @@ struct archive {
 	struct task_run *run;
 	struct account_id account;
 	struct zip_file zip;
-	struct hash_map next_uids; /* by the id, as text, of each folder that has its entry */
+	/* Folder id, as text -> next UID, for each folder that has its ZIP entry. */
+	struct hash_map next_uids;
 };
 
 struct error *task_archive_check(struct op *op)
@@ -71,7 +72,7 @@ bool task_archive_runs_here(const struct task *task)
 /* ---- Files ---- */
 
 #define UNFINISHED ".part"
-#define HAS_GAPS ".gaps" /* an empty file, which outlasts a crash as the counters may not */
+#define HAS_GAPS ".gaps" /* an empty marker file; unlike the counters, it survives a crash */
 #define WHOLE ".zip"
 #define INCOMPLETE ".incomplete.zip"
 
@@ -314,7 +315,7 @@ static struct error *add_message(struct op *op, struct archive *archive, struct 
 	return zip_add(op, &archive->zip, &entry);
 }
 
-/* One bad message does not cost the others, but the task fails in the end. */
+/* Skips an unreadable message, so that the others are still archived. The task fails at its end. */
 static struct error *leave_out(
 	struct op *op, struct task_run *run, struct slice folder, uint32_t uid, struct error *err)
 {

@@ -15,8 +15,8 @@ extern const size_t archive_setting_count;
 /* ERR_INVALID says why no such task can be started. */
 MUST_CHECK struct error *task_archive_check(struct op *op);
 
-/* For a caller who can neither fetch nor delete archives. ERR_LIMIT: the user or the domain has as
- * many as it may. */
+/* Limits the archives of a caller who can neither fetch nor delete them. Fails with ERR_LIMIT if
+ * the user or the domain already has the maximum number. */
 MUST_CHECK struct error *task_archive_check_room(
 	struct op *op, struct engine *engine, struct slice address);
 

@@ -1,5 +1,5 @@
-/* Runs a backup as tasks. Their progress is at the destination, not in the cursor, so a step first
- * looks at what is there. */
+/* Runs a backup as tasks. The progress is stored at the backup's destination, not in the cursor, so
+ * a step first reads what the destination has. */
 
 #include "jobs/task/backup_kind.h"
 
@@ -18,7 +18,7 @@
 
 #define PART_KIND SLICE("backup-part")
 #define WAIT_NS (300 * NS_PER_MS)
-/* A node that has been silent for so long gets no part. */
+/* A node that has been silent for this long gets no part of the backup. */
 #define SILENT_US (60 * US_PER_S)
 
 enum {
@@ -40,7 +40,7 @@ const char *const task_backup_counts[] = {"run", "accounts", "changed", "message
 
 enum { OPTION_FULL = 1, OPTION_TAKE_OVER = 2, OPTION_PRUNE = 4 };
 
-/* It lasts until the first error. */
+/* A backup task's state in memory. Any error discards the state. */
 struct backup_work {
 	struct op op; /* holds the plan */
 	struct task_run *task;
@@ -49,7 +49,7 @@ struct backup_work {
 	struct backup_run run;
 	bool is_finished, has_helpers;
 	bool *is_part_done;
-	struct backup_totals done; /* of those parts */
+	struct backup_totals done; /* the sum of the finished parts */
 	struct backup_part *part;  /* the part that this node works on */
 	uint32_t part_number;
 };
@@ -172,7 +172,7 @@ static struct error *begin_run(struct op *op, struct task_run *task)
 {
 	struct engine *engine = mail_store_engine(task->store);
 	struct backup_request request = request_of(task);
-	/* Once it has begun, a destination that vanishes must not be taken over again. */
+	/* Once the run has begun, a destination that vanishes must not be taken over again. */
 	request.takes_over &= !task->cursor.len;
 	TRY(open_work(op, task));
 	TRY(count_nodes(op, engine, &request.nodes));
@@ -205,7 +205,8 @@ static struct error *find_helper(struct op *op, struct backup_work *work, uint32
 	return NULL;
 }
 
-/* This node takes part 1. A part that gets no task, because the list is full, is left to it too. */
+/* Submits a task for each part of the accounts but the first, which this node takes. This node also
+ * takes a part that gets no task because the task list is full. */
 static struct error *submit_helpers(struct op *op, struct backup_work *work)
 {
 	for (uint32_t number = 2; number <= work->run.account_parts; number++) {
@@ -231,8 +232,7 @@ static struct error *submit_helpers(struct op *op, struct backup_work *work)
 	return NULL;
 }
 
-/* A part that no live node has taken becomes this node's. *ret_is_ours false: another one has it.
- */
+/* Claims a part for this node. *ret_is_ours is false if another live node is running the part. */
 static struct error *claim(
 	struct op *op, struct backup_work *work, uint32_t number, bool *ret_is_ours)
 {
@@ -333,7 +333,8 @@ static struct error *extend_locks(
 	return NULL;
 }
 
-/* The record names the new run before pruning can remove the one that it named. */
+/* Updates the store's record to the new run first, because pruning may remove the run that the
+ * record named before. */
 static struct error *report_and_prune(struct op *op, struct backup_work *work)
 {
 	struct task_run *task = work->task;
@@ -388,7 +389,8 @@ static struct error *step_run(struct op *op, struct task_run *task, bool *ret_mo
 	return NULL;
 }
 
-/* No later run can use the objects of one that has no manifest. `failure` may be NULL. */
+/* Removes the objects of an unfinished run, because no later run can use them without a manifest.
+ * `failure` may be NULL. */
 static struct error *abandon(struct op *op, struct task_run *task, const struct error *failure)
 {
 	struct engine *engine = mail_store_engine(task->store);
@@ -401,7 +403,8 @@ static struct error *abandon(struct op *op, struct task_run *task, const struct 
 	task_backup_end(task);
 	TRY(open_work(op, task));
 	struct backup_work *work = task->own;
-	/* A cancelled task would stop at once. A failed one must, if it has lost its lease. */
+	/* Pacing would stop a cancelled task's cleanup at once. A failed task keeps pacing, because
+	 * it must stop if it has lost its lease. */
 	if (!failure)
 		work->source.pace = NULL;
 	TRY(backup_survey(op, work->store, engine, false, &survey));
@@ -456,7 +459,8 @@ static struct error *step_helper(struct op *op, struct task_run *task, bool *ret
 	if (!task->own) {
 		TRY(open_work(op, task));
 		struct backup_work *work = task->own;
-		/* A copy inherits the tasks of the original's run. */
+		/* A copy of the store inherits the original's tasks, so check that this store may
+		 * write the backup. */
 		struct backup_survey survey;
 		TRY(backup_survey_to_write(
 			op, work->store, mail_store_engine(task->store), false, &survey));

@@ -10,7 +10,7 @@ struct task_run;
 /* Encodes the request's options as task input. A task without input has no options. */
 struct slice task_backup_input(struct arena *arena, const struct backup_request *request);
 
-/* Nil if no backup is waiting or running. */
+/* Finds the backup task that is queued or running. *ret_id is nil if there is none. */
 MUST_CHECK struct error *task_backup_find_open(
 	struct op *op, struct engine *engine, struct uuid *ret_id);
 

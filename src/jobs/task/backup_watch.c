@@ -75,7 +75,7 @@ static struct error *submit_if_due(
 	return NULL;
 }
 
-/* NULL: all is well. A first run may take as long as a backup may be old. */
+/* Returns a health finding about the runs, or NULL. The first run may take up to max_age_us(). */
 static const char *find_fault(struct arena *arena, struct run_list runs, struct uuid open)
 {
 	const struct run_name *complete = runs_last_complete(runs);

@@ -8,17 +8,19 @@
 struct backup_watch;
 struct engine;
 
-/* `data` is the data directory. Everything is borrowed. NULL: no destination is set. */
+/* Starts the thread, or returns NULL if no writable destination is set. `data` is the data
+ * directory. The arguments are borrowed. */
 struct backup_watch *backup_watch_start(
 	struct engine *engine, struct task_runner *runner, const char *data);
 
 /* Accepts NULL. */
 void backup_watch_stop(struct backup_watch *watch);
 
-/* A run has ended on this node. */
+/* Makes the thread check the destination now. Call it when a run has ended on this node. */
 void backup_watch_wake(void);
 
-/* Starts a run now, whatever the schedule. Any thread, also before the start. */
+/* Starts a run now, whatever the schedule. Any thread may call this, even before
+ * backup_watch_start(). */
 void backup_watch_hurry(void);
 
 /* A run has failed without a manifest. If the store's damage can be the cause, all mail is
@@ -26,5 +28,6 @@ void backup_watch_hurry(void);
 MUST_CHECK struct error *backup_watch_note_failure(
 	struct op *op, struct engine *engine, const struct error *failure);
 
-/* As of the last look, so it does not wait for a mount that hangs. */
+/* Returns the result of the last periodic check, so that the caller never waits for a mount that
+ * hangs. */
 bool backup_is_on_data_disk(void);

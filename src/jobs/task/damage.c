@@ -1,4 +1,4 @@
-/* Keeps the health findings about damaged mail until a task on any node has dealt with it. */
+/* Keeps the health findings about damaged mail until a task on any node has resolved the damage. */
 
 #include "base/suspects.h"
 #include "jobs/task/task_private.h"
@@ -41,8 +41,9 @@ struct error *task_recheck_damage(struct op *op, struct task_run *run, struct ac
 	return task_record_damage(op, run, account, scope.parts, &report, err);
 }
 
-/* A read does not know its account, so any restore counts. If mail is still damaged, the next read
- * of it raises the finding again. */
+/* Returns true if the task clears the finding about damaged content. The read that found the damage
+ * did not know its account, so any restore counts. If mail is still damaged, the next read raises
+ * the finding again. */
 static bool answers_damage(const struct task *task)
 {
 	uint64_t counts[TASK_COUNTS_MAX];

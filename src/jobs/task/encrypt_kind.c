@@ -46,8 +46,8 @@ enum stage { STAGE_ROWS, STAGE_CONTENT, STAGE_COMPACT, STAGE_BACKUP, STAGE_END }
 struct position {
 	struct slice key; /* the description of the key that the task encrypts with */
 	uint8_t stage;
-	uint8_t has_changed; /* this round has encrypted something */
-	uint32_t damaged;    /* what this round could not encrypt */
+	uint8_t has_changed; /* true if this round has encrypted something */
+	uint32_t damaged;    /* how many items this round could not encrypt */
 	uint32_t table_id;
 	struct slice after; /* the last finished partition, or the position among the blobs */
 	struct slice partition, from; /* the next page of an unfinished partition */
@@ -67,7 +67,8 @@ struct step {
 	struct task_run *run;
 	struct engine *engine;
 	struct position at;
-	uint64_t counts[TASK_COUNTS_MAX]; /* they replace the run's if the step succeeds */
+	/* A copy that replaces the run's counts if the step succeeds. */
+	uint64_t counts[TASK_COUNTS_MAX];
 };
 
 static struct {
@@ -145,7 +146,8 @@ static bool has_new_key(const struct node_info *node, const void *context)
 	return node->has_new_key;
 }
 
-/* *ret_must_wait: a node has changed to the key only a moment ago. */
+/* Fails unless every running node uses the task's key. *ret_must_wait is true if a node has only
+ * just changed to that key. */
 static struct error *require_same_key(struct op *op, const struct step *step, bool *ret_must_wait)
 {
 	const struct node_info *other;
@@ -161,7 +163,8 @@ static struct error *require_same_key(struct op *op, const struct step *step, bo
 	return NULL;
 }
 
-/* The credentials of such an import are in a file of its node, which no round reaches. */
+/* A domain import keeps its credentials in a file on its node, which this task does not encrypt
+ * again. */
 static struct error *require_no_domain_import(struct op *op, struct engine *engine)
 {
 	struct task_entry *tasks;
@@ -271,8 +274,8 @@ static struct error *encrypt_blobs(
 	return keep_pace(op, step->run, count);
 }
 
-/* A bucket that is shared has objects of others, who may lack the key. A node may overwrite objects
- * only once it may remove them, which is some time after its start. */
+/* A shared bucket has objects of other installations, which may lack the key. A node may overwrite
+ * objects only once it may remove them, which is some time after its start. */
 static struct error *require_own_bucket(struct op *op, struct step *step, bool *ret_must_wait)
 {
 	bool is_exclusive;
@@ -362,8 +365,8 @@ static struct error *make_backup(struct op *op, struct step *step)
 				 uuid_text(&op->arena, step->at.backup));
 }
 
-/* The rounds prove nothing about a key that this node lacks, such as a lost one that has come back
- * on another node. */
+/* Returns true if the rounds have proved that the store can drop `need`. The rounds prove nothing
+ * about a key that this node lacks, such as a lost key that has come back on another node. */
 static bool is_covered(const struct step *step, struct slice need)
 {
 	const struct slice readable = step->at.readable;

@@ -8,11 +8,13 @@
 
 struct task_run;
 
-/* `stored` is the content store below compression and encryption, and `primary` the lowest one. */
+/* `stored` is the content store below compression and encryption, and `primary` is the lowest
+ * layer. */
 void task_encrypt_set_stores(
 	struct blob_store *stored, struct blob_store *primary, bool has_fallback);
 
-/* ERR_INVALID, with the remedy: the task cannot run with this node's settings. */
+/* Fails with ERR_INVALID, and names the remedy, if the task cannot run with this node's
+ * settings. */
 MUST_CHECK struct error *task_encrypt_check(struct op *op, struct engine *engine);
 
 extern const char *const task_encrypt_counts[];

@@ -1,6 +1,7 @@
-/* A row of a table without CAS is written again at its own version, so that any later write or
- * delete wins (engine/row_cipher.c). Rows of a CAS table are written on the condition that the
- * static row is unchanged, which every other change of the partition raises. */
+/* Encrypts rows again with the first key. A row of a table without CAS is rewritten at its own
+ * version, so that any later write or delete wins (engine/row_cipher.c). Rows of a CAS table are
+ * rewritten only if the static row is unchanged, because every other change of the partition
+ * updates that row. */
 
 #include "jobs/task/encrypt_rows.h"
 
@@ -23,7 +24,7 @@
 static const struct enveloped {
 	const struct row_type *type;
 	size_t offset;
-	bool is_derived; /* a reader that cannot open it computes it again */
+	bool is_derived; /* true if a reader that cannot decrypt the column computes it again */
 } enveloped[] = {
 	{&message_summary_row, offsetof(struct message_summary_columns, details), true},
 	{&sort_block_row, offsetof(struct sort_block, entries), true},
@@ -31,7 +32,7 @@ static const struct enveloped {
 	{&queue_content_row, offsetof(struct queue_content, bytes), false},
 };
 
-/* Gives the row another value if its envelope needs another key. */
+/* Encrypts the column's envelope again if it uses an old key, and updates row->value. */
 static struct error *renew_envelope(
 	struct op *op, const struct enveloped *column, struct mutation *row)
 {
@@ -56,7 +57,8 @@ static struct error *renew_envelope(
 	return NULL;
 }
 
-/* A repair deals with the rows of accounts. Deleting a TOTP key would turn two-step login off. */
+/* Returns true if the row may be deleted because its key is lost. The rows of accounts are left to
+ * a repair. TOTP keys stay, because deleting one would turn two-step login off. */
 static bool may_discard(
 	const struct row_renewal *renewal, const struct table *table, const struct engine_row *row)
 {

@@ -8,7 +8,8 @@ struct row_renewal {
 	struct engine *engine;
 	struct slice lost_key; /* the name of a lost key whose rows are deleted, or empty */
 	uint64_t visited, rewritten, discarded;
-	/* Is called for a row whose content is damaged, so that it keeps its former key. */
+	/* Is called for a row whose content is damaged, and which therefore keeps its former
+	 * key. */
 	void (*report_damage)(void *context, const char *text);
 	void *context;
 };

@@ -1,5 +1,5 @@
-/* Goes through the accounts, and then through the records of users. The cursor's first byte says
- * which. */
+/* The task `erase` visits all accounts, and then all user records. The cursor's first byte is the
+ * current phase. */
 
 #include "node/clock_guard.h"
 #include "jobs/task/erase_kind.h"

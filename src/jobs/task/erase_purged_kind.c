@@ -1,5 +1,5 @@
-/* A step reads the whole mail log for one batch of pending purges, and then deletes their rows. So
- * it needs no cursor. */
+/* Erases purged mail from the mail log. A step reads the whole log for one batch of pending purges,
+ * and then deletes the batch's rows, so the task needs no cursor. */
 
 #include "jobs/task/erase_purged_kind.h"
 
@@ -19,7 +19,7 @@ const char *const task_erase_purged_counts[] = {"messages", "subjects", NULL};
 
 struct erasing {
 	struct arena *arena;
-	struct hash_map purged;    /* has the results of key_of() */
+	struct hash_map purged;    /* a set of keys from key_of() */
 	struct hash_map addresses; /* account id -> struct account_status */
 	uint64_t subjects;
 };
@@ -38,8 +38,8 @@ static bool has(const struct erasing *erasing, struct slice owner, struct slice 
 	return hash_map_find(&erasing->purged, key_of(erasing->arena, owner, message));
 }
 
-/* Only the event of a delivery names the stored message. The others, such as those of sent mail,
- * are found by the Message-ID. */
+/* Only the event of a delivery names the stored message. Other events, such as those of sent mail,
+ * are matched by Message-ID. */
 static bool is_purged(void *context, const struct mail_event *event)
 {
 	struct erasing *erasing = context;
@@ -114,8 +114,8 @@ static struct error *walk_log(
 	return NULL;
 }
 
-/* Another data centre may have entries that have not arrived here. While it is cut off, this one
- * erases what it has, and the error keeps the purges pending. */
+/* Another data centre may have log entries that have not arrived here. During a cut, this data
+ * centre erases the entries that it has, and the returned error keeps the purges pending. */
 static struct error *erase_events(
 	struct op *op, struct task_run *run, struct erasing *erasing, struct engine_rows pending)
 {

@@ -1,5 +1,4 @@
-/* Expunges old mail from one folder of each account, one account in each step. A repeated step
- * finds less to do. */
+/* Expunges old mail, one account in each step. Repeating a step is harmless. */
 
 #include "jobs/task/expire_kind.h"
 
@@ -111,7 +110,8 @@ struct error *task_expire_step(struct op *op, struct task_run *run, bool *ret_mo
 	if (!next.found)
 		return NULL;
 	expiry.account = next.account;
-	/* Each data centre's task for all accounts takes those that are at home there. */
+	/* Each data centre runs its own task over all accounts, and takes only the accounts whose
+	 * home it is. */
 	if (next.is_here || run->task->subject.len) {
 		struct error *err = expire_account(op, &expiry, input.rest);
 		if (err)
@@ -125,7 +125,8 @@ struct error *task_expire_step(struct op *op, struct task_run *run, bool *ret_mo
 
 /* ---- By the stored rules ---- */
 
-/* The narrowest scope decides, and in it a rule for the path before one for the special use. */
+/* Returns the folder's maximum age in seconds, or 0. The narrowest scope with a matching rule
+ * decides. Within a scope, a rule for the path overrides a rule for the special use. */
 static uint64_t age_for(const struct expiry_rules rules[static RETENTION_SCOPES],
 	const struct mailbox_status *folder)
 {

@@ -6,7 +6,8 @@
 #include "node/clock_guard.h"
 #include "storage/bucket/blob_s3.h"
 
-/* The task does not start or retry later than this, because other copies may be running again. */
+/* The task must finish within this time of its submission, because other copies of the store may be
+ * running again later. */
 #define VALID_US (600 * US_PER_S)
 
 enum { REMOVED };
@@ -48,8 +49,8 @@ struct error *task_gc_purged_step(struct op *op, struct task_run *run, bool *ret
 			"is "
 			"still stopped, and repeat the command");
 
-	/* A round deletes rows before their content, so none begins while the bucket would refuse.
-	 */
+	/* A round deletes rows before their content, so no round may begin while the bucket would
+	 * refuse the removal. */
 	struct error *err = blob_s3_check_removal(op, stores.bucket);
 	TRY(blob_s3_removal_is_deferred(err) ? error_reclassify(err, ERR_INVALID) : err);
 	if (!checkpoints_begin_removal(stores.checkpoints))

@@ -77,7 +77,8 @@ static struct error *begin(struct op *op, struct task_run *run)
 	return NULL;
 }
 
-/* From the average since the task began, which includes its waits for daily limits. 0: unknown. */
+/* Estimates the time left from the average rate since the task began, including its waits for daily
+ * limits. Returns 0 if unknown. */
 static uint64_t seconds_left(const struct task *task, const struct domain_totals *totals)
 {
 	const uint64_t now_us = clock_realtime_us(), done = totals->counts[IMPORT_MESSAGES];
@@ -107,8 +108,8 @@ struct error *task_import_domain_step(struct op *op, struct task_run *run, bool 
 	run->counts[SECONDS_LEFT] = !err && *ret_more ? seconds_left(run->task, &totals) : 0;
 	for (size_t i = 0; i < DOMAIN_IMPORT_SUMS; i++)
 		run->counts[i] = totals.counts[task_import_domain_sums[i]];
-	/* Resuming needs no cursor. It shows the list that the task does not keep crashing its
-	 * node. */
+	/* Resuming needs no cursor. A changing cursor shows progress, so that the task list does
+	 * not abandon the task as one that keeps crashing its node. */
 	if (!err && (totals.is_idle || has_advanced))
 		task_set_cursor(run, slice_from_cstr(arena_printf(&op->arena, "%llu",
 					     (unsigned long long)clock_realtime_us())));
@@ -183,7 +184,8 @@ struct error *task_import_domain_refuse_beside(
 	return NULL;
 }
 
-/* The task goes last. What an interrupted submission leaves is replaced by the next, or dropped. */
+/* The task is submitted last. The next submission replaces the rows of an interrupted one, and the
+ * leftover secret is removed later. */
 struct error *task_import_domain_submit(
 	struct op *op, struct engine *engine, const struct domain_submission *submission)
 {

@@ -1,14 +1,14 @@
 #pragma once
 
-/* The task that imports the users of a domain; jobs/migrate/domain does the work. It runs only on
- * the node that it was submitted to, because only that has its secret. */
+/* The task that imports the users of a domain; jobs/migrate/domain does the work. The task runs
+ * only on the node where it was submitted, because no other node has its secret. */
 
 #include "jobs/migrate/domain/domain_import.h"
 #include "jobs/task/task.h"
 
 #define IMPORT_DOMAIN_KIND "import-domain"
 
-/* The first counts are sums of the users' own. */
+/* The task's first counters are sums of the users' counters. */
 #define DOMAIN_IMPORT_SUMS 9
 extern const enum import_count task_import_domain_sums[DOMAIN_IMPORT_SUMS];
 extern const char *const task_import_domain_counts[];
@@ -32,12 +32,13 @@ struct domain_submission {
 	void *context;
 };
 
-/* ERR_EXISTS: another import or export has one of the users. */
+/* Fails with ERR_EXISTS if another import or export is working on one of the users. */
 MUST_CHECK struct error *task_import_domain_submit(
 	struct op *op, struct engine *engine, const struct domain_submission *submission);
 
-/* ERR_EXISTS if an import of the user's domain has not finished with the user. An import and an
- * export of one account each rely on the other's records being complete. */
+/* Fails with ERR_EXISTS if an import of the user's domain has not finished with the user. An import
+ * and an export of one account must not overlap, because each relies on the other's records being
+ * complete. */
 MUST_CHECK struct error *task_import_domain_refuse_beside(
 	struct op *op, struct engine *engine, struct slice address, struct account_id account);
 

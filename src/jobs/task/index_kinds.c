@@ -126,7 +126,8 @@ struct error *task_index_step(struct op *op, struct task_run *run, bool *ret_mor
 	return NULL;
 }
 
-/* A rebuild writes a second index beside the one in use. Drop that of the interrupted account. */
+/* Drops the interrupted account's unfinished index, which a rebuild writes beside the index in
+ * use. */
 struct error *task_index_cancelled(struct op *op, struct task_run *run)
 {
 	struct task_account next;

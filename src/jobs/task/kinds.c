@@ -103,8 +103,8 @@ struct error *task_next_stored_account(
 	return NULL;
 }
 
-/* Tells without a request to its home. An account whose home is lost is taken over when it is read.
- */
+/* Finds the account's home if that is another data centre, without sending a request there. A lost
+ * home does not count, because reading the account takes it over. */
 static struct error *find_other_home(
 	struct op *op, struct engine *engine, struct account_id account, const char **ret_home)
 {
@@ -161,7 +161,7 @@ struct error *task_locate_account(
 		inout_account->address = commit_name_account(op, commit, inout_account->account);
 		return NULL;
 	}
-	/* It was removed meanwhile. */
+	/* ERR_NOT_FOUND means that the account was removed meanwhile. */
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	inout_account->is_here = !err && facts.is_here;
@@ -220,7 +220,8 @@ static void report_repairs(struct op *op, struct task_run *run, const struct tas
 	task_add_finding(run, buf_as_slice(&line));
 }
 
-/* An account that has gone back waits for the operator, and must not hold up the others. */
+/* An account whose stored state has gone back in time waits for the operator. Retrying it would
+ * hold up the other accounts. */
 static bool calls_for_retry(
 	struct task_run *run, struct account_id account, const struct error *err)
 {
@@ -367,7 +368,7 @@ static void audit_kind_end(struct task_run *run)
 
 static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	/* An id, and one byte more in the second pass. */
+	/* The cursor is an id, followed by one more byte in the second pass. */
 	struct slice cursor = buf_as_slice(&run->cursor);
 	struct audit_position at = {.is_at_messages = cursor.len > sizeof(struct uuid)};
 	uint64_t *counts = run->counts;

@@ -75,7 +75,8 @@ static struct error *read_row(struct op *op, const struct engine_row *row, struc
 	return err;
 }
 
-/* Each data centre decides about its own list, so tasks go on during a cut. */
+/* Each data centre's own replicas decide the CAS on its task list, so tasks continue during a
+ * cut. */
 static const char *own_centre(const struct engine *engine)
 {
 	return sites_get(engine->sites, sites_local(engine->sites)).name;
@@ -202,9 +203,10 @@ static struct error *check_request(struct op *op, const struct task_request *req
 struct submitting {
 	struct uuid id;
 	struct task task;
-	/* Skip it if the same job was submitted since then; 0: always submit. */
+	/* The task is not submitted if the same job was submitted since this time. 0 means always
+	 * submit. */
 	uint64_t unless_since_us;
-	bool is_reserved; /* it may take one of the TASKS_RESERVED places */
+	bool is_reserved; /* the task may take one of the TASKS_RESERVED slots */
 };
 
 static bool is_same_job(const struct task *a, const struct task *b)
@@ -228,8 +230,8 @@ static bool is_due(const struct listing *now, const struct submitting *submittin
 	return true;
 }
 
-/* A scrub begins its samples where the last one ended, and later adds up the results of its parts.
- */
+/* Returns true if an unfinished scrub still needs this task. A scrub begins its samples where the
+ * previous scrub ended, and later adds up the results of its parts. */
 static bool is_needed_by_scrub(const struct listing *now, const struct task *task)
 {
 	for (size_t i = 0; i < now->count; i++) {
@@ -519,8 +521,8 @@ static struct error *plan_write(struct planning *plan, void *context)
 	if (writing->is_lost)
 		return NULL;
 	if (stored->task.state != TASK_RUNNING) {
-		/* It has already ended. If the state is the one we are writing, an earlier attempt
-		 * of ours succeeded. Otherwise another node ended it. */
+		/* The stored task has already ended. If its state is the one being written, an
+		 * earlier attempt of this node succeeded. Otherwise another node ended the task. */
 		writing->is_lost = stored->task.state != task->state;
 		return NULL;
 	}

@@ -67,7 +67,8 @@ static struct error *undo_if_purged(struct op *op, struct engine *engine, struct
 	return blob_s3_removal_is_deferred(err) ? NULL : err;
 }
 
-/* Its errors never say that content is missing or damaged, because they are not the fallback's. */
+/* Writes a blob to the new store. This never fails with ERR_NOT_FOUND or ERR_CORRUPT, which the
+ * callers would take for a loss in the fallback. */
 static struct error *store_copy(
 	struct op *op, struct page *page, struct blob_id id, struct slice bytes)
 {
@@ -78,7 +79,7 @@ static struct error *store_copy(
 		err = undo_if_purged(op, page->engine, id);
 	}
 
-	/* It has probably just been purged, which the repeated step will see. */
+	/* The blob has probably just been purged, which the repeated step will see. */
 	if (err && err->kind == ERR_NOT_FOUND)
 		return error_reclassify(err, ERR_UNAVAILABLE);
 	return err && err->kind == ERR_CORRUPT ? error_reclassify(err, ERR_INVALID) : err;
@@ -146,7 +147,8 @@ static struct error *copy_from_fallback(struct op *op, void *page, struct blob_i
 	if (err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
 		return err;
 
-	/* Another run may have moved it meanwhile, and an outage of the new store is no loss. */
+	/* Another run may have moved the blob meanwhile, and an outage of the new store is not a
+	 * loss. */
 	struct error *in_new = blob_read(move.to, op, id, 0, 1, &bytes);
 	if (!in_new || (in_new->kind != ERR_NOT_FOUND && in_new->kind != ERR_CORRUPT))
 		return in_new;
@@ -231,7 +233,8 @@ static struct error *require_ready(struct op *op, const struct page *page)
 				 move.from_name);
 }
 
-/* The wait for the token is no failure of the task. */
+/* Waits until this node holds the bucket's token and may remove objects. The wait does not fail the
+ * task. */
 static struct error *await_right_to_remove(struct op *op, struct task_run *run)
 {
 	for (;; clock_sleep_ns(NS_PER_S)) {
@@ -286,9 +289,9 @@ static struct error *take_page(
 	return page->pass == PASS_COUNT ? NULL : move_page(op, run, page);
 }
 
-/* The cursor has a digest of the stores' names, the pass, and the position within it.
- * Release 0.6.0 has no proof, and would release the fallback on reaching that pass. So its digest
- * is accepted but never written, and such a node refuses to go on with our cursor. */
+/* The cursor has a digest of the stores' names, the pass, and the position within the pass. Release
+ * 0.6.0 has no proof, and would release the fallback on reaching that pass. So the digest of 0.6.0
+ * is accepted but never written, and a node of that release refuses this cursor. */
 struct error *task_move_content_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	const uint64_t begun_ns = clock_monotonic_ns();

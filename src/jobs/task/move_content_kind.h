@@ -7,7 +7,7 @@
 
 struct task_run;
 
-/* All borrowed. */
+/* The stores of a content move. All members are borrowed. */
 struct content_move {
 	struct blob_store *from, *to; /* `from` is NULL without a fallback */
 	const char *from_name;        /* as in store_record.h */

@@ -60,7 +60,8 @@ static struct error *act_on_user(
 	struct import_report report = {.tell = tell, .context = run};
 	struct error *err = move_user(op, &request, &report);
 	struct error *relaying = NULL;
-	/* If there are differences, the old server knows the user. */
+	/* A dry run that stopped at differences has still shown that the old server knows the
+	 * user. */
 	if (order.action == MOVE_DRY_RUN && !request.is_skipped &&
 		(!err || request.has_stopped_at_differences))
 		relaying = check_relay(op, relay_context, address);
@@ -108,7 +109,8 @@ static struct error *refuse_if_any_away(struct op *op, struct task_run *run)
 	return NULL;
 }
 
-/* Mail for these would be refused as soon as the domain is no longer marked. */
+/* Reports the addresses that exist only on the old server. Their mail would be refused once the
+ * domain is no longer marked. */
 static struct error *tell_relayed(struct op *op, struct task_run *run, size_t *ret_count)
 {
 	struct list_part part = {.domain = run->task->subject, .limit = ADDRESSES_SHOWN};

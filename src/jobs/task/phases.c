@@ -12,7 +12,8 @@ static const struct task_phase *current_phase(const struct task_run *run)
 	return phase;
 }
 
-/* NULL: the task does not report this count of the phase. Only the first phase counts accounts. */
+/* Returns the task's total for one of the phase's counters, or NULL if the task does not report
+ * that counter. Only the first phase counts accounts. */
 static uint64_t *total_of(struct task_run *run, const struct task_phase *phase, const char *name)
 {
 	int at = task_count_index(run->kind, name);
@@ -28,8 +29,8 @@ static struct error *step_phase(struct op *op, struct task_run *run, const struc
 	part.kind = kind;
 	part.cursor = buf_heap();
 	buf_append(&part.cursor, slice_from(buf_as_slice(&run->cursor), run->cursor.len > 0));
-	/* A copy, because the runner reads the original whenever it renews the lease during the
-	 * step. */
+	/* The phase gets a copy of the findings, because the runner reads the original whenever it
+	 * renews the lease during the step. */
 	part.findings = buf_heap();
 	buf_append(&part.findings, buf_as_slice(&run->findings));
 	memset(part.counts, 0, sizeof(part.counts));

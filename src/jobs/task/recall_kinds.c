@@ -42,7 +42,8 @@ struct known_hit {
 struct recall {
 	struct op op; /* its arena holds the search and the hits */
 	struct search_user user;
-	struct hash_map by_account, by_message, sizes, digests; /* to struct known_hit */
+	/* The values of all four are struct known_hit. */
+	struct hash_map by_account, by_message, sizes, digests;
 };
 
 static bool is_pending(const struct search_hit *hit)
@@ -247,8 +248,8 @@ static void set_cursor(struct task_run *run, uint8_t round, bool has_recalled, s
 	buf_append(&run->cursor, key);
 }
 
-/* A resumed task may have lost the record of what its first round has recalled, so there are always
- * two rounds. Returns false after the last. */
+/* Begins another round, or returns false after the last. There are always two rounds or more,
+ * because a resumed task may have lost the record of what its first round recalled. */
 static bool end_round(struct task_run *run, uint8_t round, bool has_recalled)
 {
 	if ((has_recalled || !round) && round + 1 < ROUNDS_MAX) {

@@ -1,5 +1,5 @@
-/* Runs account_reconcile() on every account. The cursor has the digest of the orders that the walk
- * began under, so a new order starts it again. */
+/* Runs account_reconcile() on every account. The cursor has the digest of the data centre orders
+ * under which the walk began, so a new order restarts the walk. */
 
 #include "jobs/task/reconcile_kind.h"
 
@@ -21,8 +21,8 @@ enum { ACCOUNTS, FAILED, TAKEN_OVER, MOVED, WAITING, MERGED_MESSAGES, DROPPED_CH
 const char *const task_reconcile_counts[] = {"accounts", "failed", "taken_over", "moved", "waiting",
 	"merged_messages", "dropped_changes", NULL};
 
-/* An account from before account_home is only in the first table. One that this data centre has no
- * replica of is only in the second. */
+/* The task walks two tables. An account that predates account_home is only in `account`, and an
+ * account without a replica in this data centre is only in account_home. */
 enum { IN_ACCOUNT, IN_HOMES, AT_END };
 
 static struct slice marker_key(struct arena *arena, struct slice datacenter, uint64_t digest)
@@ -85,7 +85,8 @@ static struct error *reconcile(struct op *op, struct task_run *run, struct accou
 	return NULL;
 }
 
-/* *ret_is: the partition stands for an account that the other table does not. */
+/* Sets *ret_is if the task must visit the partition's account. An account that is in both tables is
+ * visited only through account_home. */
 static struct error *account_of(struct op *op, struct engine *engine, uint8_t table,
 	struct slice partition, bool *ret_is, struct account_id *ret_account)
 {
@@ -141,8 +142,8 @@ static uint64_t last_change_us(struct sites *sites)
 	return last;
 }
 
-/* A task that has done its work does not hold up the next, and neither does one from before the
- * last change. */
+/* Sets *ret_is if a reconcile task is unfinished, or has failed or been cancelled within RETRY_US
+ * and since the last order. */
 static struct error *is_held_up(struct op *op, struct engine *engine, bool *ret_is)
 {
 	struct task_entry *tasks;

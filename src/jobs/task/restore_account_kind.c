@@ -1,5 +1,5 @@
-/* The first step chooses the run, and the second does the rest. A repeated one finds what it has
- * restored to be present. */
+/* Restores one account from the backup. The first step chooses the run, and the second restores the
+ * mail. A repeated step counts the mail that is already restored as present. */
 
 #include "jobs/task/restore_account_kind.h"
 
@@ -12,7 +12,7 @@
 #include "mail/store/account/known_damage.h"
 #include "base/file.h"
 
-/* So long do other nodes leave a staged account to the node that has it. */
+/* For this long, other nodes leave the task to the node that has the staged account. */
 #define STAGED_WAIT_US (600 * US_PER_S)
 
 enum { TOTAL, RESTORED, PRESENT, FAILED, REPLACED, SCRIPTS, PURGED };
@@ -63,7 +63,8 @@ static bool decode(const struct task *task, struct account_restoration *request)
 	return reader_is_complete(&input);
 }
 
-/* NULL: the task reads the backup's destination. */
+/* Returns the directory of the staged account, or NULL if the task reads the backup's
+ * destination. */
 static const char *staging_of(struct op *op, const struct task *task)
 {
 	struct account_restoration request;
@@ -89,7 +90,8 @@ static struct error *recheck_target(struct op *op, struct task_run *run)
 {
 	struct user_info user;
 	struct error *err = user_get(op, run->accounts, run->task->subject, &user);
-	/* If the user has been renamed since the backup, the next check or scrub does this. */
+	/* If the user has been renamed since the backup, the next check or scrub rechecks the
+	 * damage. */
 	if (err)
 		return error_is_outage(err) ? err : NULL;
 
@@ -97,8 +99,8 @@ static struct error *recheck_target(struct op *op, struct task_run *run)
 	return task_recheck_damage(op, run, user.account);
 }
 
-/* The cursor keeps the choice, because a run that is made while the task waits may lack the mail.
- */
+/* The cursor stores the chosen run, because a run that is made while the task waits may lack the
+ * mail. */
 static struct error *choose_run(
 	struct op *op, struct task_run *run, struct backup_store *store, uint32_t wanted)
 {

@@ -7,7 +7,8 @@
 struct task;
 struct task_run;
 
-/* Before any task runs. `stored` is the content store below compression and encryption. */
+/* Call this before any task runs. `stored` is the content store below compression and
+ * encryption. */
 void task_restore_account_set_content(struct blob_store *stored);
 
 struct slice task_restore_account_input(

@@ -100,19 +100,19 @@ struct task_runner {
 	pthread_t workers[WORKERS_MAX];
 	unsigned worker_count;
 	struct periodic keeper;
-	struct task_schedule schedule; /* with the next two, the keeper's */
+	struct task_schedule schedule; /* only the keeper uses this and the next two members */
 	uint64_t upgrade_ns, reconciled;
-	struct buf indexed_alias; /* on the heap: the last one that index_aliases() has reached */
+	struct buf indexed_alias; /* the last alias that index_aliases() has reached; on the heap */
 	bool are_aliases_indexed;
 	pthread_t scrubber;        /* a scrub can take days, so it does not occupy a worker */
 	struct blob_store *stored; /* not NULL: there is a thread for backups */
 	pthread_t backup_thread;
-	pthread_t starter;  /* of the tasks that have their own thread */
+	pthread_t starter;  /* starts the tasks that have their own thread */
 	struct mutex lock;  /* guards the members below */
-	struct work *works; /* under way */
+	struct work *works; /* the running tasks */
 	struct condition wake;
 	uint64_t look_ns;       /* when a worker next polls for tasks */
-	uint64_t scrub_look_ns; /* the same for the scrubber */
+	uint64_t scrub_look_ns; /* when the scrubber next polls */
 	uint64_t backup_look_ns, starter_look_ns;
 	bool is_stopping;
 };
@@ -155,7 +155,8 @@ static void wait_until(struct task_runner *runner, uint64_t until_ns)
 static struct task_holder holder_now(struct task_runner *runner)
 {
 	AUTO_LOCK(&runner->lock);
-	/* Otherwise its new leases would look like those of an earlier process. */
+	/* After the clock is set back, this process's new leases would otherwise look like those of
+	 * an earlier process. */
 	if (clock_is_in_future(uuid_made_at_us(runner->holder.born)))
 		runner->holder.born = uuid_v7();
 	struct task_holder holder = runner->holder;
@@ -216,7 +217,8 @@ static void renew(struct work *work)
 	uint64_t now_ns = clock_monotonic_ns();
 	if (now_ns < work->write_ns)
 		return;
-	/* The parts of a scrub run for days, and all change the same list. */
+	/* A scrub's parts write less often, because they run for days and all change the same task
+	 * list. */
 	work->write_ns =
 		now_ns + (task_is_scrub_part(&work->entry.task) ? config.lease_ms * NS_PER_MS / 4
 								: write_interval_ns());
@@ -237,7 +239,8 @@ static bool wait_in_task(struct work *work, uint64_t until_ns)
 			work->stop = STOP_RUNNER;
 		if (work->stop == STOP_NOT)
 			renew(work);
-		/* A task that waits to retry a step does not keep another tenant waiting too. */
+		/* A task that waits to retry a step yields its worker if another tenant needs
+		 * it. */
 		const bool gives_way = work->trouble && work->entry.must_yield;
 		if (work->stop != STOP_NOT || gives_way || clock_monotonic_ns() >= until_ns)
 			return work->stop == STOP_NOT;
@@ -299,7 +302,8 @@ static enum stepping run_step(struct work *work)
 	return is_worth_retrying(err) ? STEP_AGAIN : STEP_FAILED;
 }
 
-/* The `failed` of an import or export counts messages, not accounts. */
+/* A task with failed accounts ends as failed. Kinds with an input are exempt, because the counter
+ * `failed` of an import or export counts messages, not accounts. */
 static enum task_state final_state(struct work *work)
 {
 	int at = work->run.kind->takes_input ? -1 : task_count_index(work->run.kind, "failed");
@@ -314,8 +318,8 @@ static enum task_state final_state(struct work *work)
 	return TASK_FAILED;
 }
 
-/* A task gives up its worker only after it has advanced or failed a step, so that turns cannot keep
- * it from ever finishing. */
+/* A task yields its worker only after it has advanced or failed a step. Otherwise constant yielding
+ * could keep the task from ever finishing. */
 static bool yields(const struct work *work)
 {
 	return work->entry.must_yield &&
@@ -617,7 +621,7 @@ static void *run_scrubber(void *argument)
 	return NULL;
 }
 
-/* A backup can take days too. */
+/* Backups have their own thread, because a backup can take days. */
 static void *run_backups(void *argument)
 {
 	struct task_runner *runner = argument;
@@ -664,7 +668,7 @@ static void submit_repair(struct task_runner *runner)
 			FIELD_ERROR(&op, err));
 }
 
-/* Returns when to ask again. */
+/* Submits the task `upgrade` if it is due, and returns the time of the next check. */
 static uint64_t submit_upgrade(struct task_runner *runner)
 {
 	AUTO_OP(op, "task");
@@ -677,7 +681,7 @@ static uint64_t submit_upgrade(struct task_runner *runner)
 			   : clock_monotonic_ns() + (err ? 60 * NS_PER_S : UPGRADE_EVERY_NS);
 }
 
-/* It takes a few pages at a time, because the same thread renews the leases. */
+/* Indexes only a few pages of aliases in each call, because the same thread renews the leases. */
 static struct error *index_aliases(struct op *op, struct task_runner *runner)
 {
 	op->deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
@@ -753,7 +757,8 @@ struct task_runner *task_runner_start(struct mail_store *store, struct accounts 
 		background_start(&runner->scrubber, "task-scrub", run_scrubber, runner);
 		background_start(&runner->starter, "task-starter", run_starter, runner);
 	}
-	/* Its rounds are short, and a failover makes many fail in a row. */
+	/* The threshold is high, because the keeper's rounds are short and a failover makes many
+	 * fail in a row. */
 	runner->keeper.failures = (struct health_signal){.concern = HEALTH_TASKS, .threshold = 60};
 	periodic_start(&runner->keeper, "task-keeper", 0, keep, runner);
 	return runner;

@@ -20,14 +20,16 @@ extern const size_t task_setting_count;
 struct task_runner *task_runner_start(struct mail_store *store, struct accounts *accounts,
 	struct search *search, const struct node_info *node);
 
-/* Once, after the start: this node also runs backups. `stored` is the content store below
- * compression and encryption. */
+/* Makes this node run backups too. Call it once, after task_runner_start(). `stored` is the content
+ * store below compression and encryption. */
 void task_runner_take_backups(struct task_runner *runner, struct blob_store *stored);
 
-/* Before the start: this node runs no tasks, as with tasks.at_once 0. It still submits them. */
+/* Makes this node submit tasks but run none, as with tasks.at_once 0. Call it before
+ * task_runner_start(). */
 void task_runner_abstain(void);
 
-/* Periodic tasks that have failed or do not end, and damaged mail that no task has restored. */
+/* Reports periodic tasks that have failed or do not end, and damaged mail that no task has
+ * restored. */
 void task_runner_find_faults(
 	struct op *op, struct task_runner *runner, struct health_report *report);
 

@@ -30,7 +30,7 @@ static bool follow_is_on(struct op *op, struct engine *engine, const struct sear
 	return old_server_is_set();
 }
 
-/* A list of rules that cannot be read is left to the task. */
+/* A failed read of the rules counts as on, so that the task reports the error. */
 static bool retention_is_on(struct op *op, struct engine *engine, const struct search *search)
 {
 	bool may_have_rules = false;
@@ -41,7 +41,7 @@ static const struct periodic_kind {
 	const char *name, *setting;
 	const uint64_t *interval_ms;
 	bool (*is_on)(struct op *op, struct engine *engine, const struct search *search);
-	bool erases_by_age; /* so it waits while the clock is in doubt */
+	bool erases_by_age; /* such a task waits while the clock is not trusted */
 } kinds[TASK_PERIODIC_KINDS] = {
 	{"tidy", "tasks.tidy_interval", &task_intervals.tidy_ms, NULL, true},
 	{"scrub", "tasks.scrub_interval", &task_intervals.scrub_ms, scrub_is_on},
@@ -89,7 +89,7 @@ void task_schedule_keep(
 		const bool is_on =
 			interval_ms && (!kinds[i].is_on || kinds[i].is_on(&op, engine, search));
 		schedule->interval_ms[i] = is_on ? interval_ms : 0;
-		/* A node that has just started has other things to do. */
+		/* The first check submits nothing, because a node that has just started is busy. */
 		if (is_on && schedule->check_ns[i] &&
 			(!kinds[i].erases_by_age || clock_is_trusted()))
 			submit_if_due(&op, engine, &kinds[i], interval_ms);
@@ -141,8 +141,9 @@ static uint64_t hours_since(uint64_t then_us)
 	return (now_us - MIN_OF(then_us, now_us)) / 1000 / HOUR_MS;
 }
 
-/* Names the oldest waiting task of those that have no finding of their own. The list does not say
- * when a task gave up its worker, so such a task counts only while no other is taken. */
+/* Returns a finding about the oldest task that has waited too long, except for kinds that have
+ * their own finding. The list does not record when a task yielded its worker, so such a task's wait
+ * counts from the latest time that it or any running task was taken. */
 static const char *find_long_wait(struct arena *arena, const struct task_entry *tasks, size_t count)
 {
 	uint64_t taken_us = 0;
@@ -182,7 +183,8 @@ void task_schedule_find_faults(struct op *op, const struct task_schedule *schedu
 	if (err)
 		log_info(op, "scrub-period-unknown", FIELD_ERROR(op, err));
 	health_report_add(report, HEALTH_STORAGE, task_find_damage(tasks, err ? 0 : count));
-	/* While the clock is in doubt, ages mean nothing, and it has a finding of its own. */
+	/* Ages mean nothing while the clock is not trusted, and the clock has a finding of its
+	 * own. */
 	if (!err && clock_is_trusted())
 		health_report_add(
 			report, HEALTH_TASKS, find_long_wait(report->arena, tasks, count));

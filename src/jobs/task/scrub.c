@@ -33,8 +33,8 @@ METRIC_GAUGE_LABELLED(sample_round, "watch_round_seconds", ROUND_HELP, "of=\"sam
 /* Each sample is sized for this fraction of the interval, because requests take time too. */
 #define SAMPLE_FRACTION 4
 #define DEFAULT_INTERVAL_MS UINT64_C(604800000)
-/* The most accounts that a step lists in search of one of its share, and how many count as a row.
- */
+/* A step lists at most LISTED_MAX accounts to find one of its share. For pacing, LISTED_AS_ONE
+ * listed accounts count as one row. */
 #define LISTED_MAX 256
 #define LISTED_AS_ONE 16
 
@@ -43,7 +43,7 @@ bool task_scrub_is_enabled(const struct search *search)
 	return mail_settings.watch_rate || (search && search_scrub_rate());
 }
 
-/* False: the rate is 0, which turns the phase off. */
+/* Sets the run's rate. Returns false if the rate is 0, which turns the phase off. */
 static bool use_rate(struct task_run *run, uint64_t rate)
 {
 	if (run->rate)
@@ -156,8 +156,8 @@ static bool is_in_share(const struct scrub_share *share, struct arc arc, struct 
 	       (uint32_t)((uint32_t)hash - arc.start) < arc.length;
 }
 
-/* Lists about as many accounts as it takes to find one of the share. If none of them is, the last
- * one is returned as not being here. */
+/* Finds the share's next account, by listing about as many accounts as that should take. If the
+ * listing has no account of the share, the last listed account is returned with is_here false. */
 static struct error *next_of_share(
 	struct op *op, struct task_run *run, struct arc arc, struct task_account *ret_next)
 {

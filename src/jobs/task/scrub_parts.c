@@ -1,6 +1,7 @@
 /* Divides a cluster's scrub into parts, one for each node that does background work. The task
- * `scrub` submits a task for each part but the first, and then goes through the parts in turn: it
- * waits for one that is running, and continues any other from where its task has left it. */
+ * `scrub` submits a task for each part but the first, and then goes through the parts in turn. The
+ * scrub waits for a part that is running, and continues any other part from where its task
+ * stopped. */
 
 #include "jobs/task/task_private.h"
 
@@ -11,9 +12,10 @@
 #include "storage/cluster/collectors.h"
 
 #define PARTS_MAX 16
-/* The first byte of a cursor. That of an undivided scrub is the number of a phase. */
+/* The first byte of a divided scrub's cursor. An undivided scrub has the number of a phase
+ * there. */
 #define DIVIDED 0xff
-/* How often the scrub and its parts look at each other. */
+/* How often the scrub and its parts poll each other's state. */
 #define LOOK_EVERY_NS NS_PER_S
 
 /* The cursor of both kinds, and the input of a part. */
@@ -82,7 +84,8 @@ static const struct task_entry *find_part(
 	return NULL;
 }
 
-/* One step of the part's phases, which see a task for all accounts. */
+/* Runs one step of the part's phases. The subject is cleared, so that the phases see a task for all
+ * accounts. */
 static struct error *step_share(
 	struct op *op, struct task_run *run, struct progress *p, bool *ret_more)
 {
@@ -116,7 +119,7 @@ static struct error *count_parts(struct op *op, struct engine *engine, uint8_t *
 	return NULL;
 }
 
-/* The samples begin where the last scrub's have ended, or else anywhere. */
+/* The samples begin where the last scrub's samples ended, or else at random. */
 static void find_starts(const struct task_entry *tasks, size_t count, struct scrub_share *share)
 {
 	struct progress last;
@@ -176,7 +179,7 @@ static void adopt(struct task_run *run, const struct task *ended, struct progres
 		p->share.arcs[i] = MIN_OF(p->share.arcs[i], theirs.share.arcs[i]);
 }
 
-/* Makes the part ours once its task has ended. A task that no live node runs is cancelled. */
+/* Takes over a part once its task has ended. A part's task that no live node runs is cancelled. */
 static struct error *claim(struct op *op, struct task_run *run, struct progress *p)
 {
 	struct engine *engine = mail_store_engine(run->store);
@@ -194,7 +197,7 @@ static struct error *claim(struct op *op, struct task_run *run, struct progress 
 		return NULL;
 	}
 	struct error *err = task_cancel(op, engine, part->id);
-	/* It has ended meanwhile. */
+	/* These two errors mean that the part's task has ended meanwhile. */
 	return err && (err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND) ? NULL : err;
 }
 
@@ -231,7 +234,7 @@ struct error *task_scrub_step(struct op *op, struct task_run *run, bool *ret_mor
 /* ---- A part ---- */
 
 struct part_work {
-	uint64_t look_ns; /* when it next asks whether the scrub still runs */
+	uint64_t look_ns; /* when the part next checks that the scrub still runs */
 };
 
 static struct error *is_wanted(

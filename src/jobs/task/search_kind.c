@@ -21,7 +21,7 @@ struct error *task_search_user(
 /* The hits in one account. */
 struct searching {
 	const struct search_user *user;
-	uint64_t room; /* for further hits */
+	uint64_t room; /* how many more hits may be stored */
 	struct arena arena;
 	struct hash_map positions; /* message id -> 1 + its index in `hits` */
 	struct search_hit *hits;

@@ -1,6 +1,6 @@
-/* Decides which task runs next, and shares the list and each node's workers among the tenants by
- * the rule of base/fair_share.h. The tasks without a tenant count as one more, which is never
- * limited. */
+/* Decides which task runs next, and shares the task list and each node's workers among the tenants
+ * by the rule of base/fair_share.h. The tasks without a tenant count as one more tenant, which is
+ * never limited. */
 
 #include "jobs/task/task_private.h"
 
@@ -8,8 +8,8 @@
 #include "base/fair_share.h"
 #include "storage/schema/tenant_ref.h"
 
-/* How long a task keeps its worker from one that has yielded before. Resuming has a cost, such as
- * a new connection. A task that has never run does not wait for this. */
+/* How long a task may keep its worker while a task that has yielded before is waiting. Resuming has
+ * a cost, such as a new connection. A task that has never run does not wait for this time. */
 #define TIME_SLICE_US (60 * US_PER_S)
 
 static bool is_tenants(const struct task *task)
@@ -101,7 +101,7 @@ static bool is_ready(const struct task_roster *roster, const struct task *task)
 struct load {
 	size_t busy_here;         /* workers of the holder's node, for any tenant */
 	size_t running, own_here; /* the tenant's tasks on all nodes, and on this one */
-	struct uuid served;       /* its latest lease, which begins with the time */
+	struct uuid served;       /* the tenant's latest lease; leases sort by time */
 };
 
 /* The load of the task's tenant. */

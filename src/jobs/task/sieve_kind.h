@@ -6,7 +6,8 @@
 
 struct task_run;
 
-/* With `discards`, discard expunges the message; otherwise it leaves it where it is. */
+/* If `discards` is set, Sieve's `discard` expunges the message. Otherwise the message stays in its
+ * folder. */
 struct slice task_sieve_input(
 	struct arena *arena, struct account_id account, struct slice script, bool discards);
 

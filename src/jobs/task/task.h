@@ -10,7 +10,7 @@
 #define TASK_COUNTS_MAX 16
 /* The maximum length of the list, including ended tasks. */
 #define TASKS_MAX 256
-/* Further places, for backups and for the tasks that start by themselves. */
+/* Extra slots in the list, for backups and for the tasks that start by themselves. */
 #define TASKS_RESERVED 64
 /* The maximum size of one task's findings. */
 #define TASK_FINDINGS_BYTES 4096
@@ -21,12 +21,12 @@ struct task_phase;
 struct task_kind {
 	const char *name;
 	const char *help;          /* one sentence */
-	bool takes_account;        /* its subject may be one account */
-	bool takes_mailbox;        /* or a mailbox, or one message */
-	bool takes_input;          /* it requires an input, which only this kind can decode */
-	bool has_options;          /* it may be submitted with an input or without */
-	bool is_backup;            /* only a node's backup thread runs it */
-	bool has_own_thread;       /* it can take days, so it holds no worker */
+	bool takes_account;        /* the subject may be one account */
+	bool takes_mailbox;        /* the subject may be a mailbox or one message */
+	bool takes_input;          /* the task requires an input, which only this kind can decode */
+	bool has_options;          /* the task's input is optional */
+	bool is_backup;            /* only a node's backup thread runs the task */
+	bool has_own_thread;       /* the task can take days, so it occupies no worker */
 	const char *const *counts; /* the names of its counters, NULL-terminated */
 	unsigned parts;            /* options for `step` */
 	void (*begin)(struct task_run *run); /* may be NULL, as may `end` */
@@ -37,8 +37,8 @@ struct task_kind {
 	/* Removes unfinished work after a cancellation on this node, which may have interrupted a
 	 * step. May be NULL. */
 	struct error *(*cancelled)(struct op *op, struct task_run *run);
-	const struct task_phase *phases; /* of a kind that runs other kinds in sequence */
-	bool (*runs_here)(const struct task *task); /* NULL: any node may take it */
+	const struct task_phase *phases; /* for a kind that runs other kinds in sequence */
+	bool (*runs_here)(const struct task *task); /* NULL: any node may take the task */
 };
 
 extern const struct task_kind task_kinds[];
@@ -61,7 +61,8 @@ struct task_request {
 	uint32_t rate;        /* maximum rows per second; 0: tasks.rate */
 	struct slice source;  /* see struct task */
 	struct slice input;
-	struct uuid tenant; /* whose share of the list and the workers it takes; nil: none */
+	/* The tenant whose share of the list and workers the task uses, or nil. */
+	struct uuid tenant;
 };
 
 /* A task's subject: "alice@example.org", "alice@example.org/Archive/2024", or for one message
@@ -86,9 +87,9 @@ MUST_CHECK struct error *task_submit(struct op *op, struct engine *engine,
 MUST_CHECK struct error *task_record(
 	struct op *op, struct engine *engine, const struct task *ended, struct uuid *ret_id);
 
-/* Submits a task of this kind for everything, unless one waits, runs, or was submitted less than
- * `interval_us` ago. One that has failed counts for a day at most. Any number of nodes may ask: one
- * task comes of it. */
+/* Submits a task of this kind without a subject, unless such a task is queued, is running, or was
+ * submitted less than `interval_us` ago. A failed task counts for a day at most. Concurrent calls
+ * on several nodes submit only one task. */
 MUST_CHECK struct error *task_submit_due(
 	struct op *op, struct engine *engine, struct slice kind, uint64_t interval_us);
 

@@ -21,11 +21,11 @@ struct task_holder {
 	struct uuid born;
 	uint64_t lease_us;
 	uint64_t keep_us;    /* how long ended tasks are kept */
-	unsigned workers;    /* of its node, which the tenants share */
+	unsigned workers;    /* the number of the node's workers, which the tenants share */
 	bool is_scrubber;    /* takes only the scrub of all accounts and its parts; no other holder
 				does */
-	bool is_for_backups; /* the same for the kinds with `is_backup` */
-	bool starts_threads; /* and for those with `has_own_thread` */
+	bool is_for_backups; /* takes only the kinds with `is_backup` */
+	bool starts_threads; /* takes only the kinds with `has_own_thread` */
 };
 
 /* Takes the lease of a task that is queued or whose lease has expired, unless a conflicting task
@@ -54,7 +54,7 @@ struct task_roster {
 	uint64_t now_us;
 };
 
-/* Is it running in name only, because its node has gone? */
+/* Returns true if the task is stored as running, but its node has gone. */
 bool task_is_abandoned(const struct task_roster *roster, const struct task *task);
 
 /* ERR_LIMIT if the list has no place for the task. */
@@ -80,13 +80,14 @@ struct task_run {
 	struct buf findings;
 	uint32_t findings_left_out;
 	struct uuid id;
-	struct blob_store *stored; /* of a backup: content below compression and encryption */
-	void *own;                 /* private to the kind */
+	/* For a backup: the content store below compression and encryption. */
+	struct blob_store *stored;
+	void *own; /* private to the kind */
 	/* See struct repair_scope. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 	uint64_t *rate; /* a step may set it to replace tasks.rate; NULL if nothing paces the run */
-	struct scrub_share *share; /* of a scrub that is divided; NULL: it covers everything */
+	struct scrub_share *share; /* for a divided scrub; NULL: the scrub covers all accounts */
 };
 
 /* Adds a line to the report. If it does not fit, it is only counted. */
@@ -98,7 +99,7 @@ struct task_account {
 	struct account_id account;
 	struct slice key;     /* the `after` for the next account */
 	struct slice address; /* the account's id if the address is unreadable */
-	bool is_here;         /* it exists, and its home is this data centre */
+	bool is_here;         /* the account exists, and its home is this data centre */
 };
 
 /* Finds the account after the key `after`. A task for one account yields that one, and then
@@ -106,7 +107,7 @@ struct task_account {
 MUST_CHECK struct error *task_next_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *ret_next);
 
-/* The same over all accounts, whatever the task's subject. It sets only `found`, `account` and
+/* Like task_next_account(), but ignores the task's subject, and sets only `found`, `account` and
  * `key`. */
 MUST_CHECK struct error *task_next_stored_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *next);
@@ -117,7 +118,7 @@ MUST_CHECK struct error *task_visit_next_account(struct op *op, struct task_run 
 	struct error *(*visit)(struct op *, struct task_run *, const struct task_account *),
 	bool *ret_more);
 
-/* Fills in the rest of an account that was found, from its `account`. */
+/* Sets `address` and `is_here` for the account whose id is in inout_account->account. */
 MUST_CHECK struct error *task_locate_account(
 	struct op *op, struct task_run *run, struct task_account *inout_account);
 
@@ -159,10 +160,10 @@ enum scrub_sample { SAMPLE_ROWS, SAMPLE_INDEX, SAMPLE_COUNT };
 
 /* The accounts of one part of a divided scrub. */
 struct scrub_share {
-	uint8_t number, count; /* this part, from 0, among all */
-	uint64_t messages; /* counted by the first phase; an account adds some for its own cost */
+	uint8_t number, count; /* this part's number, from 0, and the number of parts */
+	uint64_t messages;     /* counted by the first phase, plus a fixed cost for each account */
 	uint32_t starts[SAMPLE_COUNT];
-	uint64_t arcs[SAMPLE_COUNT]; /* the shortest that has been used in this round */
+	uint64_t arcs[SAMPLE_COUNT]; /* each sample's shortest arc in this round */
 };
 
 extern const struct task_phase task_scrub_phases[], task_scrub_part_phases[];
@@ -200,7 +201,7 @@ MUST_CHECK struct error *task_record_damage(struct op *op, struct task_run *run,
 MUST_CHECK struct error *task_recheck_damage(
 	struct op *op, struct task_run *run, struct account_id account);
 
-/* A health finding, or NULL. */
+/* Returns a health finding if a read has found damaged mail that no task has resolved, or NULL. */
 const char *task_find_damage(const struct task_entry *tasks, size_t count);
 
 /* ---- schedule.c ---- */
@@ -212,7 +213,7 @@ struct task_intervals {
 };
 extern struct task_intervals task_intervals;
 
-/* Zeroed at first. */
+/* The state of the periodic submissions. Zero-initialise it. */
 struct task_schedule {
 	uint64_t check_ns[TASK_PERIODIC_KINDS];
 	_Atomic uint64_t interval_ms[TASK_PERIODIC_KINDS]; /* at the last check; 0: it is off */
@@ -225,7 +226,7 @@ bool task_is_periodic(const struct task *task);
 void task_schedule_keep(
 	struct task_schedule *schedule, struct engine *engine, const struct search *search);
 
-/* Any thread. */
+/* Reports the health findings about tasks. Any thread may call this. */
 void task_schedule_find_faults(struct op *op, const struct task_schedule *schedule,
 	struct engine *engine, struct health_report *report);
 

@@ -1,4 +1,4 @@
-/* One step does the whole undo. A repeated one finds less to do. */
+/* Runs the whole undo in one step. Repeating the step is harmless. */
 
 #include "jobs/task/undo_kind.h"
 
@@ -19,7 +19,7 @@ struct slice task_undo_input(struct arena *arena, struct account_id account,
 	return buf_as_slice(&input);
 }
 
-/* The list is short, so what was not done comes first. */
+/* A task has little room for findings, so the lines about what was not undone come first. */
 static void add_findings(struct op *op, struct task_run *run, const struct undo_report *report)
 {
 	static const enum undo_line_kind order[] = {LINE_GRANT, LINE_LOST, LINE_KEPT, LINE_CHANGE};

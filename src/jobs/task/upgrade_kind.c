@@ -50,7 +50,7 @@ static struct error *upgrade_account(struct op *op, struct task_run *run, struct
 	TRY(is_current(op, run->store, account, &is_done));
 	if (is_done)
 		return NULL;
-	/* First, because threading needs the references in the new summaries. */
+	/* The summaries come first, because threading needs the references in them. */
 	TRY(mail_store_fill_summaries(op, run->store, account, &scope, summaries));
 	return mail_store_backfill(op, run->store, account, threads);
 }

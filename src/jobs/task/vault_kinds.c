@@ -22,7 +22,7 @@ struct vault_work {
 	struct op op; /* holds the request */
 	struct vault_order request;
 	bool is_purge;
-	struct buf ids; /* struct message_id, the last deleted first */
+	struct buf ids; /* an array of struct message_id, the most recently deleted first */
 	size_t left;
 };
 
