@@ -14,7 +14,8 @@
 #include "wire/http/oauth.h"
 
 #define MICROSOFT_SCOPE "https://outlook.office365.com/.default"
-/* Unlike the ordinary scope, it shows the labels and messages that a user has hidden from IMAP. */
+/* Unlike the ordinary scope, this scope shows the labels and messages that a user has hidden from
+ * IMAP. */
 #define GOOGLE_SCOPE "https://www.googleapis.com/auth/gmail.imap_admin"
 #define ASSERTION_LIFETIME_S 3000
 
@@ -36,7 +37,8 @@ static struct slice member(const json_t *object, const char *name)
 
 /* ---- Google's key ---- */
 
-/* NULL unless it is an RSA key without a passphrase. */
+/* Returns the service account's private key, or NULL unless that is an RSA key without a
+ * passphrase. */
 static EVP_PKEY *private_key_of(const json_t *account)
 {
 	const struct slice pem = member(account, "private_key");
@@ -148,8 +150,8 @@ static void forget(char *secret)
 	free(secret);
 }
 
-/* Exchange ends a session when its token expires, so a new session gets one with half its life
- * left. */
+/* Exchange ends a session when its token expires, so a new session gets a token with at least half
+ * its lifetime left. */
 static struct error *microsoft_token(
 	struct op *op, struct credentials *credentials, bool is_refused, struct slice *ret_token)
 {

@@ -13,7 +13,8 @@
 
 /* ---- plan.c ---- */
 
-/* How it gets into each account, and what its secret is. The values are stored. */
+/* How the import logs in to each account. Each value's comment names its secret. The values are
+ * stored. */
 enum domain_login {
 	LOGIN_MASTER,    /* the password of `source.user` */
 	LOGIN_MICROSOFT, /* the client secret of the application `source.user` */
@@ -22,8 +23,8 @@ enum domain_login {
 
 /* A task's input. It has no secret. */
 struct domain_plan {
-	struct uuid run;              /* names its secret and its users' progress */
-	struct uuid node;             /* which has the secret */
+	struct uuid run;              /* identifies the secret and the users' progress */
+	struct uuid node;             /* the node that has the secret */
 	struct import_request source; /* without a password or an account */
 	enum domain_login login;
 	struct slice token_url;
@@ -102,15 +103,15 @@ struct domain_import_config {
 	struct mail_store *store;
 	struct accounts *accounts;
 	struct slice domain;
-	/* As in struct import_config; 0 messages only asks whether to go on. Only the thread that
-	 * calls domain_import_step calls it. */
+	/* Paces the import, as in struct import_config. A call with 0 messages only asks whether to
+	 * continue. Only the thread that calls domain_import_step() calls this. */
 	bool (*pace)(void *context, size_t messages);
 	void *context;
 };
 
 struct domain_totals {
 	uint64_t users_done, users_failed;
-	uint64_t users_waiting; /* for the source, after an error */
+	uint64_t users_waiting; /* users who wait to retry the source after an error */
 	uint64_t total;         /* messages at the source, as far as they are counted */
 	uint64_t counts[IMPORT_COUNTS];
 	bool is_idle;           /* no user has a turn */
@@ -131,6 +132,6 @@ MUST_CHECK struct error *domain_import_step(
 
 struct domain_totals domain_import_totals(struct domain_import *import);
 
-/* After the last step: one line for each user whose import is incomplete. */
+/* Reports one line for each user whose import is incomplete. Call it after the last step. */
 void domain_import_tell(struct op *op, const struct domain_import *import,
 	void (*tell)(void *context, struct slice line), void *context);

@@ -13,7 +13,7 @@
 
 struct credentials;
 
-/* Borrows the plan and the flag, which ends requests for tokens, and copies the secret. */
+/* Copies the secret, and borrows the plan and `is_cancelled`, which aborts requests for tokens. */
 struct credentials *credentials_new(
 	const struct domain_plan *plan, struct slice secret, const atomic_bool *is_cancelled);
 void credentials_free(struct credentials *credentials);
@@ -22,7 +22,8 @@ void credentials_free(struct credentials *credentials);
 struct import_request credentials_request(
 	const struct credentials *credentials, const struct chosen_user *user);
 
-/* As import_token_getter. Any thread. ERR_DENIED: the service refuses the credentials. */
+/* Gets a token, as import_token_getter describes. Any thread may call this. Fails with ERR_DENIED
+ * if the service refuses the credentials. */
 MUST_CHECK struct error *credentials_token(struct op *op, struct credentials *credentials,
 	struct slice old_name, bool is_refused, struct slice *ret_token);
 
@@ -47,13 +48,13 @@ struct user_summary {
 
 struct domain_user {
 	struct chosen_user who;
-	/* Under the import's lock. */
+	/* The import's lock guards the members below. */
 	struct user_summary summary;
 	bool has_turn;
-	char *fault; /* why the import failed, if that could not be stored; on the heap */
+	char *fault; /* the import's error, if it could not be stored; on the heap */
 };
 
-/* A thread that imports one user, until that ends or must wait. */
+/* A thread that imports one user, until that user's import ends or must wait. */
 struct turn {
 	struct domain_import *import;
 	struct domain_user *user; /* NULL: there is no thread */
@@ -73,17 +74,19 @@ struct domain_import {
 	struct mutex large_messages;
 	struct pool_member share;
 	struct hash_map old_names; /* as in struct import_config */
-	atomic_bool has_served;    /* the same */
+	atomic_bool has_served;    /* as in struct import_config */
 	atomic_bool is_stopping;
 
 	struct mutex lock; /* guards the members below */
 	struct condition changed;
 	uint64_t asked,
-		paced; /* messages that the turns have processed, and that the rate has allowed */
-	bool awaits_turn; /* the pool has refused one */
+		/* The messages that the turns have processed, and that the rate limit has
+		 * allowed. */
+		paced;
+	bool awaits_turn; /* the pool has refused a turn */
 	/* The last users who have logged in, the latest first. */
 	const struct domain_user *admitted[3];
-	unsigned refusals;   /* of logins */
+	unsigned refusals;   /* the number of refused logins */
 	char *first_refusal; /* on the heap */
 };
 
@@ -92,5 +95,5 @@ struct user_summary user_summary_of(const struct user_progress *progress);
 /* The caller holds the lock. */
 void domain_import_note_login(struct domain_import *import, const struct domain_user *user);
 
-/* The thread's function. */
+/* The main function of a turn's thread. `argument` is the struct turn. */
 void *user_turn_run(void *argument);

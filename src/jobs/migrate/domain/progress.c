@@ -74,7 +74,8 @@ struct error *user_progress_get(struct op *op, struct engine *engine, struct acc
 	return NULL;
 }
 
-/* The findings go first, so that the progress never counts one that is not there. */
+/* The findings are written first, so that the progress never counts a finding that is not
+ * stored. */
 struct error *user_progress_put(struct op *op, struct engine *engine, struct account_id account,
 	struct user_progress *progress, const struct import_finding *findings, size_t count)
 {
@@ -109,7 +110,7 @@ struct error *user_progress_skip(struct op *op, struct engine *engine, struct ac
 	struct user_progress before;
 	bool is_found;
 	TRY(user_progress_get(op, engine, account, &is_found, &before));
-	/* The report must go on naming the mail that is missing. */
+	/* A report that names missing mail must not be replaced. */
 	if (before.counts[IMPORT_MESSAGES] && before.counts[IMPORT_FAILED])
 		return NULL;
 

@@ -9,7 +9,8 @@
 #define USERS_PER_PAGE 500
 #define STEP_NS (500 * NS_PER_MS)
 #define POOL_POLL_NS (50 * NS_PER_MS)
-/* Wrong credentials fail for every user, and the source may then block this host or the master. */
+/* The import stops if its first logins are all refused. Wrong credentials fail for every user, and
+ * the source may then block this host or the master user. */
 #define REFUSALS_MAX 10
 
 struct user_summary user_summary_of(const struct user_progress *progress)
@@ -140,8 +141,8 @@ void domain_import_close(struct domain_import *import)
 
 /* ---- Turns. The caller holds the lock. ---- */
 
-/* The first user who is not counted yet, or else the first who is due. A time that is far ahead
- * comes from a clock that has been corrected since. */
+/* Returns the first user who is not counted yet, or else the first who is due. A retry time that is
+ * too far ahead is ignored, because it comes from a clock that has since been corrected. */
 static struct domain_user *next_user(struct domain_import *import)
 {
 	const uint64_t now_us = clock_realtime_us();

@@ -7,15 +7,15 @@
 #include "mail/store/content/room.h"
 #include "users/directory/accounts.h"
 
-/* Each wait is as long as the trouble has lasted, within these bounds. */
+/* Each wait before a retry is as long as the errors have lasted so far, within these bounds. */
 #define RETRY_FIRST_US (US_PER_S / 5)
 #define RETRY_MAX_US (30 * US_PER_S)
 #define THROTTLED_FIRST_US (2 * US_PER_S)
-/* Google's daily limit ends within a day, so a longer one has another cause. */
+/* Google's daily limit ends within a day, so throttling that lasts longer has another cause. */
 #define THROTTLED_GIVE_UP_US (3 * 86400 * US_PER_S)
 
-/* A new turn lists the account again, which is its longest step. So a turn lasts this many times as
- * long as that step before it yields to an import that has none. */
+/* A new turn lists the account again, which is a turn's longest step. So a turn lasts this many
+ * times as long as that step before it yields to an import that has no turn. */
 #define SLICE_FACTOR 10
 #define SLICE_MIN_NS (10 * NS_PER_S)
 
@@ -39,7 +39,8 @@ static bool goes_on(void *context)
 	return !((struct work *)context)->import->is_stopping;
 }
 
-/* Only the task's own thread may ask the rate limit, so this waits until that has. */
+/* Only the task's own thread may call the rate limiter, so a turn waits until that thread has paced
+ * the turn's messages. */
 static bool pace(void *context, size_t messages)
 {
 	struct domain_import *import = ((struct work *)context)->import;
@@ -179,7 +180,8 @@ static bool is_temporary(const struct error *err)
 	       err->kind == ERR_UNCERTAIN || err->kind == ERR_CONFLICT;
 }
 
-/* If the address now belongs to another account, that must not get this mail. */
+/* Fails if the user was removed or renamed. Another account that now has the address must not get
+ * this mail. */
 static struct error *require_user(struct op *op, struct work *work)
 {
 	struct user_info user;
@@ -265,7 +267,8 @@ static struct error *step(struct op *op, struct work *work, bool *ret_more)
 		return NULL;
 	if (err && err->kind == ERR_DENIED)
 		note_refusal(work, err);
-	/* Nor may a removed user's rows be written again. */
+	/* Check again, because the rows of a user who was removed during the step must not be
+	 * written back. */
 	TRY(require_user(op, work));
 	if (err)
 		return store_trouble(op, work, err);
@@ -282,7 +285,8 @@ static struct error *step(struct op *op, struct work *work, bool *ret_more)
 	return store(op, work, &next);
 }
 
-/* The stored progress stays as it is, and the next turn resumes from it. */
+/* Records in memory an error that could not be stored. The next turn resumes from the stored
+ * progress. */
 static void note_unstored(struct work *work, const struct error *err)
 {
 	struct user_summary *summary = &work->user->summary;

@@ -47,7 +47,7 @@ static bool starts_with_word(struct slice title, struct slice word)
 	       (is_known_title(title) || AT(title, word.len) < 'a' || AT(title, word.len) > 'z');
 }
 
-/* 1 for a title that means the new address, -1 for the old name, and 0 for any other. */
+/* Returns 1 for a title that means the new address, -1 for the old name, and 0 for any other. */
 static int side_of(struct slice title)
 {
 	if (starts_with_word(title, SLICE("new")) || starts_with_word(title, SLICE("target")) ||
@@ -66,8 +66,8 @@ static int exact_side_of(struct slice title)
 }
 
 struct layout {
-	struct csv csv;           /* at the first user */
-	struct csv_record header; /* without cells: there is none */
+	struct csv csv;           /* positioned at the first user's row */
+	struct csv_record header; /* has no cells if the file has no header */
 	size_t columns, old_at, new_at;
 };
 
@@ -90,7 +90,8 @@ static bool read_exact_header(struct op *op, struct csv csv, void *context)
 	return olds == 1 && news == 1;
 }
 
-/* The line of the first address, or else the end of the text. A title may mention an address. */
+/* Returns the offset of the first line with an address, or else the end of the text. A cell with a
+ * space is no address, because a title may mention an address. */
 static size_t find_first_user(struct slice text)
 {
 	size_t at = 0;
@@ -103,7 +104,8 @@ static size_t find_first_user(struct slice text)
 	return text.len;
 }
 
-/* Without both titles, the header is the last line before the first address. */
+/* Reads a file that lacks the exact titles of both columns. Its header is the last line before the
+ * first address. */
 static struct error *read_loose_header(
 	struct op *op, struct slice text, size_t first_user, struct layout *layout)
 {
@@ -131,8 +133,8 @@ static struct error *read_loose_header(
 			layout->header.line);
 	if (layout->columns <= 1) {
 		TRY(csv_next(op, &csv, &record));
-		/* A title above two columns may be a row that has lost its address, or say their
-		 * order. */
+		/* A single title above two columns is not accepted, because it may be a row that
+		 * has lost its address, or may state the columns' order. */
 		layout->columns = layout->columns ? 1 : MIN_OF(record.count, (size_t)2);
 		layout->new_at = layout->columns == 2;
 		return NULL;

@@ -11,7 +11,8 @@ static struct slice take_word(struct slice *rest)
 	return word;
 }
 
-/* "1 UIDVALIDITY UIDNEXT", or "3 VUIDVALIDITY NUIDNEXT" with other fields in any order. */
+/* Parses the header: "1 UIDVALIDITY UIDNEXT", or "3 VUIDVALIDITY NUIDNEXT" with other fields in any
+ * order. */
 static bool parse_header(struct slice line, struct uidlist *list, bool *ret_has_fields)
 {
 	struct slice version = take_word(&line);
@@ -30,7 +31,7 @@ static bool parse_header(struct slice line, struct uidlist *list, bool *ret_has_
 	return list->uidvalidity != 0;
 }
 
-/* "UID NAME", or "UID FIELD... :NAME". */
+/* Parses an entry: "UID NAME", or "UID FIELD... :NAME". */
 static bool parse_entry(
 	struct slice line, bool has_fields, struct uidlist_entry *entry, struct slice *ret_name)
 {
@@ -62,7 +63,8 @@ struct error *uidlist_parse(struct op *op, struct slice text, struct uidlist *li
 			       : !parse_header(line, list, &has_fields))
 			return op_fail(
 				op, ERR_INVALID, "line %zu of " UIDLIST_FILE " is invalid", number);
-		/* A name that has come back is listed again, and the later UID counts. */
+		/* Dovecot lists a file that has reappeared a second time, and the later UID
+		 * counts. */
 		if (has_header)
 			hash_map_put(&list->entries, name, entry);
 		has_header = true;

@@ -25,7 +25,7 @@ struct uidlist {
 /* ERR_INVALID names the line. The entries borrow from `text`. */
 MUST_CHECK struct error *uidlist_parse(struct op *op, struct slice text, struct uidlist *list);
 
-/* Expands a pop3_uidl_format with %u, %v and %f, the first two with an optional width, such as 08,
- * and X. False: it has another variable. */
+/* Expands a pop3_uidl_format with %u, %v and %f. %u and %v may have a width, such as 08, and X for
+ * hexadecimal. Returns false if the format has another variable. */
 bool uidl_expand(struct arena *arena, struct slice format, uint32_t uidvalidity, uint32_t uid,
 	struct slice file_name, struct slice *ret_uidl);

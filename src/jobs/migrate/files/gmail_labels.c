@@ -86,7 +86,8 @@ static struct slice take_label(struct arena *arena, struct slice *rest)
 	return slice_trim(buf_as_slice(&label));
 }
 
-/* "From 1600000000000000000@xxx Mon Mar 04 10:00:00 +0000 2019" */
+/* Takeout's separator line looks like "From 1600000000000000000@xxx Mon Mar 04 10:00:00 +0000
+ * 2019". */
 static bool is_takeout(struct slice from)
 {
 	uint64_t id;
@@ -150,7 +151,8 @@ bool gmail_labels_read(struct arena *arena, struct slice from, struct slice cont
 		ret_labels->folder_count = 0;
 		add_folder(ret_labels, has[TRASH] ? "Trash" : has[SPAM] ? "Junk" : "Archive");
 	}
-	/* Older exports have no "Opened", and a message that was marked unread again has both. */
+	/* Only "Unread" decides \Seen, because older exports have no "Opened", and a message that
+	 * was marked unread again has both labels. */
 	flag_list_add(&flags, has[UNREAD] ? SLICE_NONE : SLICE("\\Seen"));
 	flag_list_add(&flags, has[STARRED] ? SLICE("\\Flagged") : SLICE_NONE);
 	flag_list_add(&flags, has[DRAFTS] ? SLICE("\\Draft") : SLICE_NONE);

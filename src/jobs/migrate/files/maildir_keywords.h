@@ -18,7 +18,8 @@ struct maildir_letter {
 extern const struct maildir_letter maildir_letters[MAILDIR_LETTER_COUNT];
 
 struct maildir_keywords {
-	/* As in the file, even if invalid. Empty: the letter is free. */
+	/* The names as the file has them, even if invalid. An empty name means that the letter is
+	 * free. */
 	struct slice names[MAILDIR_KEYWORDS_MAX];
 	/* Storage for names added since reading. */
 	char added[MAILDIR_KEYWORDS_MAX][KEYWORD_LENGTH_MAX];
@@ -31,8 +32,8 @@ MUST_CHECK struct error *maildir_keywords_read(
 /* Returns the keyword's letter (0 for a), or -1. */
 int maildir_keywords_find(const struct maildir_keywords *keywords, struct slice name);
 
-/* Copies the name to the first free letter, and returns that. -1: no letter is free, or the name is
- * no valid keyword. */
+/* Assigns the first free letter to a copy of the name, and returns the letter (0 for a). Returns -1
+ * if no letter is free, or the name is not a valid keyword. */
 int maildir_keywords_add(struct maildir_keywords *keywords, struct slice name);
 
 /* Returns the content for the file. */

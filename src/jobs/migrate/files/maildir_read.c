@@ -107,7 +107,7 @@ static struct error *read_message(struct op *op, const struct walk *walk, struct
 	return err;
 }
 
-/* Files with a UID come first, by it, and the others by age. */
+/* Files with a UID come first, in UID order. The other files follow, oldest first. */
 static int compare_files(const void *left, const void *right, void *folder)
 {
 	const struct file_entry *a = left;
@@ -136,14 +136,15 @@ static bool is_folder(struct op *op, const char *directory)
 static struct error *list_folder(
 	struct op *op, const struct walk *walk, struct folder *folder, struct file_list *files)
 {
-	/* A client moves files from new to cur, so this order misses none. */
+	/* A client moves files from new to cur, so listing new first misses no file. */
 	static const char *const parts[] = {"new", "cur"};
 	for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
 		if (is_part(op, folder->directory, parts[i]))
 			TRY(file_list_add(op,
 				arena_printf(&op->arena, "%s/%s", folder->directory, parts[i]),
 				files));
-	/* After the listing, because Dovecot names a letter before it gives it to a file. */
+	/* The keywords are read after the listing, because Dovecot names a letter before it gives
+	 * the letter to a file. */
 	TRY(maildir_keywords_read(op, folder->directory, &folder->dovecot));
 	TRY(courier_keywords_read(op, folder->directory, &folder->courier));
 	for (size_t i = 0; i < MAILDIR_KEYWORDS_MAX; i++) {
@@ -237,7 +238,8 @@ static struct error *read_folder(
 
 /* ---- The tree ---- */
 
-/* `parent` is NULL at the top level. Only there do dots separate levels. */
+/* Derives a directory's mailbox path. `parent` is NULL at the top level, and only there do dots
+ * separate levels. */
 static struct error *path_of(
 	struct op *op, const struct file_entry *entry, const char *parent, const char **ret_path)
 {

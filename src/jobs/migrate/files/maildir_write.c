@@ -115,8 +115,8 @@ bool maildir_writer_has(const struct maildir_writer *writer, const char *name)
 	return hash_map_find(&writer->present, slice_from_cstr(name)) != NULL;
 }
 
-/* A letter's name is on disk before a file has the letter. $Forwarded gets one too, because Dovecot
- * does not read P. */
+/* Assigns letters to new keywords, and writes the keywords file before any message file uses them.
+ * $Forwarded gets a letter too, because Dovecot does not read P. */
 static struct error *assign_letters(
 	struct op *op, struct maildir_writer *writer, struct slice flags, struct slice *ret_dropped)
 {

@@ -102,8 +102,9 @@ static void add_mozilla(struct arena *arena, struct buf *flags, struct slice con
 		add_labels(arena, flags, field.value, ' ');
 }
 
-/* A message can carry the fields of a program that stored it earlier. The separator shows whether
- * Thunderbird wrote this file; only then is a message left out on the word of its header. */
+/* A message can carry the fields of a program that stored it earlier. The separator line shows
+ * whether Thunderbird wrote this file, and only then does the header's expunged bit exclude the
+ * message. */
 struct mbox_state mbox_state_read(struct arena *arena, struct slice from, struct slice content)
 {
 	struct buf flags = buf_in(arena);

@@ -7,7 +7,7 @@
 
 struct mbox_state {
 	struct slice flags; /* migrate/flag_list.h */
-	bool is_expunged;   /* Thunderbird removed it, but has not compacted the file yet */
+	bool is_expunged; /* Thunderbird has removed the message, but not yet compacted the file */
 };
 
 /* Reads Status, X-Status, X-Keywords and X-Label (Dovecot, UW IMAP, mutt), or Thunderbird's

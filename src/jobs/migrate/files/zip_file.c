@@ -61,7 +61,7 @@ struct slice zip_extra_find(struct slice extra, const char id[static 2])
 
 /* ---- The file ---- */
 
-/* Not temporary: a task that waited for a full disk would keep it full. */
+/* The error is permanent, because a task that waited for a full disk would keep the disk full. */
 static struct error *failure(struct op *op)
 {
 	return op_fail(op, ERR_LIMIT, "the archive cannot be written: %m");
@@ -122,7 +122,8 @@ struct error *zip_resume(struct op *op, struct zip_file *zip,
 	if (fstat(zip->fd, &file) != 0)
 		return failure(op);
 
-	/* A power cut may have torn what was not synced, so that is always written again. */
+	/* A power cut may have torn the unsynced end of the file, so that part is always written
+	 * again. */
 	const uint64_t size = (uint64_t)file.st_size;
 	const uint64_t synced = size - MIN_OF(size, ZIP_UNSYNCED_MAX);
 	for (zip->end = 0;;) {

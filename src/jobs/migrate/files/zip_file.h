@@ -7,17 +7,17 @@
 #include "base/buf.h"
 #include "base/op.h"
 
-/* At most this much, or a single larger entry, is not yet synced. */
+/* At most this many bytes, or a single larger entry, are written but not yet synced. */
 #define ZIP_UNSYNCED_MAX MIB(16)
 
 struct zip_file {
 	int fd;
-	uint64_t end; /* of the last whole entry */
+	uint64_t end; /* the end of the last complete entry */
 	uint64_t synced;
 };
 
 struct zip_entry {
-	struct slice name; /* UTF-8; that of a folder ends in a slash */
+	struct slice name; /* UTF-8; a folder's name ends in a slash */
 	struct slice extra, content;
 	uint64_t time_us;
 };
@@ -28,11 +28,13 @@ void zip_extra_add_number(struct buf *extra, const char id[static 2], uint64_t v
 struct slice zip_extra_find(struct slice extra, const char id[static 2]);
 uint64_t zip_number(struct slice little_endian);
 
-/* Shows the extra fields of each entry that is surely whole to `visit`, and cuts off the rest. */
+/* Calls `visit` with the extra fields of each entry that is certain to be complete, and truncates
+ * the file after those entries. */
 MUST_CHECK struct error *zip_resume(struct op *op, struct zip_file *zip,
 	void (*visit)(void *context, struct slice extra), void *context);
 
-/* A name that would lead out of the folder in which it is unpacked gets underscores. */
+/* Appends an entry. Characters of its name that would escape the directory in which it is unpacked
+ * become underscores. */
 MUST_CHECK struct error *zip_add(
 	struct op *op, struct zip_file *zip, const struct zip_entry *entry);
 

@@ -1,6 +1,6 @@
-/* Finds out which of a user's folders show the same mail. An attribute proves nothing: Gmail's \All
- * has mail that no other folder has. Gmail identifies a message by X-GM-MSGID. Elsewhere its date
- * and size do, and its content where those leave a doubt. */
+/* Finds out which of a user's folders show the same mail. A folder's attribute proves nothing,
+ * because Gmail's \All has mail that no other folder has. On Gmail, X-GM-MSGID identifies a
+ * message. On other servers the date and size do, or the content if those are ambiguous. */
 
 #include <stdlib.h>
 
@@ -36,7 +36,8 @@ static void add_sighting(struct census *census, uint64_t id, uint32_t uid)
 		(struct sighting){id, uid, (uint32_t)census->folder_count - 1};
 }
 
-/* A folder that cannot be opened is no place for the mail. */
+/* Ignores the error of a folder that cannot be opened. The census treats such a folder as having no
+ * mail. */
 static struct error *unless_closed(const struct source *source, struct error *err)
 {
 	const bool stays_closed =
@@ -108,7 +109,8 @@ size_t census_find(const struct census *census, uint64_t id, const struct sighti
 
 /* ---- Messages that agree in date and size ---- */
 
-/* They may be different mail if a view has several of them, or if only the bin has the other. */
+/* Messages with equal date and size may be different mail if a view has several of them, or if the
+ * only match outside the views is in Trash or Junk. */
 static bool is_doubtful(const struct census *census, const struct sighting *equal, size_t count)
 {
 	bool is_in_view = false, is_in_bin = false, is_filed = false, is_twice = false;
@@ -144,7 +146,8 @@ static struct error *identify(
 	return NULL;
 }
 
-/* The sightings are in one folder. What cannot be read keeps the id 0. */
+/* Identifies the doubtful sightings of one folder by their content. A message that cannot be read
+ * keeps the id 0. */
 static struct error *read_doubtful(struct op *op, struct source *source,
 	const struct census_folder *folder, struct sighting **doubtful, size_t count)
 {
@@ -198,8 +201,9 @@ static struct error *settle_doubts(struct op *op, struct source *source, struct 
 
 /* ---- The census ---- */
 
-/* Views come first, so that mail which arrives meanwhile is not taken for a view's own. The folders
- * thereby end up in the reverse order of their claim on a message. */
+/* Views are read first, so that mail which arrives meanwhile does not seem to be only in a view. As
+ * a result, of the folders that have a message, the last in census->folders has the best claim to
+ * import it. */
 static struct error *read_folders(struct op *op, struct source *source, struct census *census)
 {
 	static const enum source_view order[] = {VIEW_MARKED, VIEW_ALL, VIEW_NONE};
@@ -248,8 +252,9 @@ void census_note_failure(struct op *op, struct importing *importing, uint32_t ui
 		&importing->failures, failure_key(op, importing->work.from->raw, uid), importing);
 }
 
-/* Has a folder with a better claim imported the mail, reported it, or been left out on purpose? If
- * not, the mail left that folder before its turn, or came after it. */
+/* Sets *ret_is if a folder with a better claim has imported the message, has reported it as failed,
+ * or is excluded on purpose. Otherwise the message left that folder before the folder's import, or
+ * arrived after it. */
 static struct error *is_accounted_for(struct op *op, const struct importing *done,
 	const struct sighting *own, const struct sighting *best, bool *ret_is)
 {
@@ -360,7 +365,8 @@ struct error *census_drop_imported(
 	return NULL;
 }
 
-/* *ret_has_changed: the user may have deleted the mail that was not found. */
+/* Sets *ret_is if all of the view's mail is in other folders. *ret_has_changed is true if the view
+ * changed during the census, so the user may have deleted the mail that was not found. */
 static struct error *examine_view(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, struct census *census, bool *ret_is,
 	bool *ret_has_changed)

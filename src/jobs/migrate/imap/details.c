@@ -1,5 +1,4 @@
-/* Copies ACLs (RFC 4314) and METADATA (RFC 5464) from an IMAP source; rights.c applies the former.
- */
+/* Copies ACLs (RFC 4314) and METADATA (RFC 5464) from an IMAP source. rights.c applies the ACLs. */
 
 #include "users/directory/accounts.h"
 #include "jobs/migrate/imap/import_private.h"
@@ -84,7 +83,8 @@ static struct error *tell_if_refused(const struct applying *a, struct slice name
 
 /* ---- METADATA ---- */
 
-/* Entries that a server computes or keeps for itself. Special use comes with the listing. */
+/* Returns true for an entry that a server computes or keeps for itself. Special use is copied from
+ * the LIST response instead. */
 static bool is_servers_own(struct slice name)
 {
 	struct slice rest = slice_from(name, 1 + slice_find_char(slice_from(name, 1), '/'));

@@ -16,8 +16,8 @@ static const char *const languages[][KINDS] = {
 	{"Calendário", "Contatos", "Tarefas"},
 };
 
-/* A user cannot delete or rename any of the three, so a mail folder that has one of these names in
- * another language is not taken for them. */
+/* Exchange always has all three folders, because a user cannot delete or rename them. Requiring all
+ * three keeps a mail folder with such a name in another language from being mistaken for one. */
 static bool has_all_of(
 	const char *const names[KINDS], const struct source_mailbox *mailboxes, size_t count)
 {
@@ -65,7 +65,8 @@ static bool field_has(
 	return slice_find(value, text) < value.len;
 }
 
-/* The notice has never been delivered, unlike a mail that merely quotes it. */
+/* Exchange's notice was never delivered, so it has no Received field, unlike a mail that merely
+ * quotes the notice. */
 bool exchange_is_placeholder(struct arena *arena, struct slice content)
 {
 	struct header_field received;

@@ -116,7 +116,7 @@ struct pair {
 struct known {
 	struct mailbox_work *work;
 	struct mailbox_id mailbox;
-	struct uidvalidity_history history; /* ours */
+	struct uidvalidity_history history; /* of our mailbox */
 	struct uid_set there;               /* remote UIDs that have a record */
 	struct uid_set here;                /* our UIDs in those records */
 	struct buf pairs;                   /* struct pair, ascending by `there` */
@@ -186,7 +186,7 @@ struct unclaimed {
 	uint32_t uid;
 	bool is_read;
 	uint8_t sha256[SHA256_SIZE]; /* valid if is_read */
-	struct unclaimed *next;      /* the next with the same size and date */
+	struct unclaimed *next;      /* the next unclaimed message with the same size and date */
 };
 
 struct likeness {
@@ -353,7 +353,7 @@ struct error *export_begin(struct op *op, struct importing *importing, uint32_t 
 struct export_item {
 	const struct message *message;
 	const struct keyword_names *names;
-	struct keyword_set keywords; /* by those names */
+	struct keyword_set keywords; /* bits that refer to `names` */
 	struct slice content;
 	struct record record; /* source_uid 0: its remote UID is unknown */
 };

@@ -1,5 +1,6 @@
-/* Gmail shows a message once in the folder of each of its labels. It is downloaded for the first,
- * and copied here for the others, which then share its content. */
+/* Gmail shows a message once in the folder of each of its labels. The import downloads the message
+ * for the first label, and copies it locally for the other labels, so the copies share their
+ * content. */
 
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/imap/import_private.h"
@@ -14,7 +15,8 @@ bool gmail_shares_content(const struct importing *importing)
 	       !importing->config.goes_out && !importing->config.only_compares;
 }
 
-/* A copy has no idempotency key, but it keeps the id of its original. */
+/* Finds recent copies whose record was not written. A copy has no idempotency key, but keeps the id
+ * of its original. */
 struct error *gmail_find_unrecorded(
 	struct op *op, struct importing *importing, const struct uid_set *recorded)
 {

@@ -1,5 +1,5 @@
-/* Translates the names in a source's ACL. A user here may have the name that another had there, so
- * an equal name is no proof. */
+/* Translates the names in a source's ACL to local users. An equal name is no proof, because a local
+ * user may have the name that someone else had at the source. */
 
 #include "jobs/migrate/domain/domain_import.h"
 #include "jobs/migrate/imap/import_private.h"
@@ -11,7 +11,7 @@ struct naming {
 	const struct import_config *config;
 	const struct import_request *request;
 	struct slice owner;
-	struct slice domain; /* with its "@": that of names without one, at the source */
+	struct slice domain; /* the source's domain for unqualified names, with its "@" */
 };
 
 /* Dovecot and James write a group as "$name", and Cyrus as "group:name". */
@@ -97,7 +97,8 @@ static struct error *find_listed_name(
 	return NULL;
 }
 
-/* A user whom no import has named passes only if `was_accepted` by an earlier run. */
+/* Checks that the local user had `name` at the source. A user whose name no import has recorded
+ * passes only if `was_accepted` by an earlier run. */
 static struct error *confirm_user(
 	const struct naming *n, struct slice name, const struct acl_entry *user, bool was_accepted)
 {
@@ -137,7 +138,7 @@ static struct error *find_user(const struct naming *n, struct slice name,
 	if (!is_listed && earlier)
 		account = earlier->account;
 
-	/* The user may have been renamed since, or have left the address to another. */
+	/* The user may have been renamed since, and another user may now have the address. */
 	struct error *err = ID_IS_NIL(account) ? NULL
 					       : account_address(n->op, n->config->accounts,
 							 account, &grantee.name);

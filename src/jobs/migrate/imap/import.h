@@ -29,17 +29,17 @@ struct import_request {
 	struct slice password;
 	bool is_oauth;     /* the password is an access token */
 	struct slice into; /* a parent path at the destination; may be empty */
-	/* Of mailboxes as they are called here, without `into`; '*' and '%' as in LIST. Those with
-	 * '!' in front are left out. None: all of the user's own. A shared mailbox needs a pattern
-	 * that does not begin with a wildcard. */
+	/* Patterns for the mailboxes to copy, by their local names without `into`. '*' and '%' work
+	 * as in LIST, and a leading '!' excludes. Without patterns, all of the user's own mailboxes
+	 * are copied. A shared mailbox needs a pattern that does not begin with a wildcard. */
 	struct slice *patterns;
 	size_t pattern_count;
 	/* The target account, because the address may belong to another one by the time that the
 	 * task runs. Nil in requests of older releases, where the address decides. */
 	struct account_id account;
 	bool keeps_uids;
-	uint16_t pop3_port; /* where the UIDLs come from, with the same host and security; 0:
-			       nowhere */
+	/* The source's POP3 port for UIDLs, with the same host and security; 0: none. */
+	uint16_t pop3_port;
 };
 
 /* The encoding includes the password, so use it only for a task's input. */
@@ -73,8 +73,8 @@ enum import_count {
 
 struct import_finding {
 	enum import_count what;
-	struct slice folder; /* at the source; empty: the reason names what it is about */
-	uint32_t uid;        /* 0: it is not about one message */
+	struct slice folder; /* at the source; empty if `reason` names its own subject */
+	uint32_t uid;        /* 0: the finding is not about one message */
 	uint64_t date_us;    /* of that message; 0: unknown */
 	struct slice reason;
 };
@@ -82,7 +82,7 @@ struct import_finding {
 struct import_report {
 	uint64_t counts[IMPORT_COUNTS];
 	void (*tell)(void *context, struct slice line); /* receives each finding */
-	/* If it is set, it receives them instead. */
+	/* If set, receives the findings instead of `tell`. */
 	void (*list)(void *context, const struct import_finding *finding);
 	void *context;
 	bool is_partial; /* with names_unchosen: a folder is neither chosen nor excluded */
@@ -94,7 +94,8 @@ struct mutex;
 
 enum other_logins { OTHERS_UNKNOWN, OTHERS_ADMITTED, OTHERS_REFUSED };
 
-/* Gets an access token for a login, in the operation's arena. `is_refused`: the last one was. */
+/* Gets an access token for a login, in the operation's arena. `is_refused` is true if the source
+ * refused the previous token. */
 typedef struct error *(*import_token_getter)(
 	struct op *op, void *context, bool is_refused, struct slice *ret_token);
 
@@ -110,18 +111,22 @@ struct import_config {
 	bool (*pace)(void *context, size_t messages);
 	void *context;
 
-	/* For a caller that runs several imports, and starts each again after an error. */
+	/* The members below are for a caller that runs several imports, and restarts each after an
+	 * error. */
 	import_token_getter get_token; /* replaces the request's password; may be NULL */
 	struct mutex *large_messages;  /* held while a large message is in memory; may be NULL */
-	bool waits_out_throttling;     /* it does not count towards import.give_up */
+	bool waits_out_throttling;     /* throttling does not count towards import.give_up */
 	bool names_unchosen;           /* each folder that the patterns leave out gets a finding */
-	uint64_t failed_for_ms;        /* the time that counts towards it already */
-	/* The users' names at the source, in lower case, each with a struct account_id; that is nil
+	uint64_t failed_for_ms;        /* the time that already counts towards import.give_up */
+	/* Maps the users' names at the source, in lower case, to a struct account_id, which is nil
 	 * if several users have the name. May be NULL. */
 	const struct hash_map *old_names;
-	/* These say what has worked before, which distinguishes an outage from a refusal. */
+	/* The members below say what has worked before, which distinguishes an outage from a
+	 * refusal. */
 	bool has_logged_in;
-	atomic_bool *has_served; /* any user's message; the import also sets it. May be NULL */
+	/* Is true once the source has served any user's message. The import also sets it. May be
+	 * NULL. */
+	atomic_bool *has_served;
 	enum other_logins (*try_other_logins)(struct op *op, void *context); /* may be NULL */
 };
 
@@ -140,14 +145,15 @@ void importing_free(struct importing *importing);
 MUST_CHECK struct error *importing_step(struct op *op, struct importing *importing,
 	struct buf *inout_cursor, struct import_report *report, bool *ret_more);
 
-/* Instead of a step: counts the messages that the steps will go through. It fails as they do. */
+/* Counts the messages that the steps will process, without taking a step. It fails like
+ * importing_step(). */
 MUST_CHECK struct error *importing_count(
 	struct op *op, struct importing *importing, uint64_t *ret_messages);
 
-/* Instead of a step: only logs in, and lists the mailboxes. */
+/* Only logs in and lists the mailboxes, without taking a step. */
 MUST_CHECK struct error *importing_log_in(struct op *op, struct importing *importing);
 
-/* After an error: whether the source has throttled the account. */
+/* After an error, returns whether the source has throttled the account. */
 struct imap_throttle importing_throttle(const struct importing *importing);
 
 /* ---- Records of copied messages ---- */
@@ -171,8 +177,9 @@ MUST_CHECK struct error *import_records(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice after, size_t limit,
 	struct import_record **ret_records, size_t *ret_count);
 
-/* Finds the name under which the account has had mail from the request's host, with its `into`. Of
- * several, it is the one most like `wanted`. Empty: there is none. */
+/* Finds the user name under which the account has imported mail from the request's host, with the
+ * same `into`. Of several names, one that equals `wanted` is preferred. *ret_name is empty if there
+ * is none. */
 MUST_CHECK struct error *import_earlier_name(struct op *op, struct mail_store *store,
 	struct account_id account, const struct import_request *request, struct slice wanted,
 	struct slice *ret_name);
@@ -181,7 +188,7 @@ MUST_CHECK struct error *import_earlier_name(struct op *op, struct mail_store *s
 MUST_CHECK struct error *import_has_used_name(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice name, bool *ret_has);
 
-/* Deletes all of the account's import records, so a later import may create duplicates. `has_gone`:
- * the account has been removed, so there will be no later import. */
+/* Deletes all of the account's import records, so a later import may create duplicates. `has_gone`
+ * means that the account has been removed, so there will be no later import. */
 MUST_CHECK struct error *import_forget(
 	struct op *op, struct mail_store *store, struct account_id account, bool has_gone);

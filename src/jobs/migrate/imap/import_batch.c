@@ -27,8 +27,8 @@ static struct error *find_or_make(
 	const struct import_config *config = &importing->config;
 	struct slice path = importing->work.from->path;
 	struct mailbox_status status;
-	/* After a failed step, the folder would no longer count as new, and keep inherited rights.
-	 */
+	/* The folder is created without inherited rights. After a failed step it would no longer
+	 * count as new, and would keep such rights. */
 	struct error *err = (source_offers(&importing->source, "ACL") ? mailbox_create_unshared
 								      : mailbox_create)(
 		op, config->store, config->account, path, special_use, ret_id);
@@ -124,8 +124,8 @@ struct known {
 	struct importing *importing;
 	struct mailbox_work *work;
 	struct uid_set uids;    /* imported under the current UIDVALIDITY */
-	struct hash_map places; /* their locations here */
-	struct uid_set targets; /* of those, the UIDs in the target mailbox */
+	struct hash_map places; /* the local message locations of those records */
+	struct uid_set targets; /* the local UIDs of those records in the target mailbox */
 	bool has_former;
 };
 
@@ -151,7 +151,7 @@ static struct error *note_known(struct op *op, void *context, const struct recor
 	return NULL;
 }
 
-/* The source may have renumbered the mailbox after the survey. */
+/* The source may have renumbered the mailbox after sync_prepare(). */
 static struct error *note_former(struct op *op, void *context, const struct record *record)
 {
 	struct known *known = context;
@@ -257,8 +257,8 @@ static void note_appended(struct op *op, struct importing *importing,
 	report->counts[IMPORT_BYTES] += result->was_done_before ? 0 : record->message.size;
 }
 
-/* The records are written together, after the messages. If we fail in between, the idempotency keys
- * keep the next run from appending them again. */
+/* The records are written together, after the messages. After a failure in between, the idempotency
+ * keys keep the next run from appending the messages again. */
 static struct error *append_all(struct op *op, struct importing *importing,
 	const struct source_message *messages, struct record *records, size_t count,
 	struct import_report *report)

@@ -22,7 +22,8 @@ extern struct import_limits import_limits;
 /* In the order of RFC 2342. */
 enum source_space { SPACE_OWN, SPACE_OTHER_USERS, SPACE_SHARED };
 
-/* A folder that shows mail of others. Each kind takes only the mail that those above it lack. */
+/* A view is a folder that shows the mail of other folders. The import takes from each kind of view
+ * only the mail that the kinds listed before it lack. */
 enum source_view { VIEW_NONE, VIEW_ALL, VIEW_MARKED /* \Flagged or \Important */ };
 
 struct source_mailbox {
@@ -34,8 +35,8 @@ struct source_mailbox {
 	uint32_t special_use;
 	bool is_selectable;
 	bool is_subscribed;
-	bool is_chosen;        /* by the request's patterns */
-	enum source_view view; /* by its attributes, unless a pattern names it */
+	bool is_chosen;        /* the request's patterns select the mailbox */
+	enum source_view view; /* from the attributes; VIEW_NONE if a pattern names the mailbox */
 	bool has_all;          /* it has the attribute \All */
 	bool holds_no_mail;    /* Exchange's calendar, contacts or tasks; it is not chosen */
 	enum source_space space;
@@ -51,7 +52,7 @@ struct source_mailbox {
 void source_name(struct arena *arena, const struct import_request *request,
 	const struct imap_namespaces *namespaces, char delimiter, struct source_mailbox *mailbox);
 
-/* Gives each chosen mailbox a path that the store takes and no other has, or a fault. */
+/* Gives each chosen mailbox a valid and unique path, or else a fault. */
 void source_settle_paths(
 	struct op *op, struct arena *arena, struct source_mailbox *mailboxes, size_t count);
 
@@ -63,7 +64,7 @@ struct slice target_name(struct arena *arena, const struct import_request *reque
 /* Do the request's patterns select the mailbox? */
 bool source_is_chosen(const struct import_request *request, const struct source_mailbox *mailbox);
 
-/* Does a pattern choose it that does not begin with a wildcard? */
+/* Returns true if a pattern that does not begin with a wildcard selects the mailbox. */
 bool source_is_named(const struct import_request *request, const struct source_mailbox *mailbox);
 
 /* Is the mailbox in the namespace of other users, or in a shared one? */
@@ -75,7 +76,7 @@ bool source_is_foreign(const struct imap_namespaces *namespaces, struct slice ra
 void exchange_mark_folders(
 	const struct import_request *request, struct source_mailbox *mailboxes, size_t count);
 
-/* Is it the notice that Exchange sends instead of an item that it cannot convert? */
+/* Returns true for the notice that Exchange sends instead of an item that it cannot convert. */
 bool exchange_is_placeholder(struct arena *arena, struct slice content);
 
 #define HOLDS_NO_MAIL "it is left out, because it holds Exchange's calendar, contacts or tasks"
@@ -87,13 +88,14 @@ struct importing;
 
 struct source_message {
 	uint32_t uid;
-	const char *fault;   /* why it cannot be copied, in words that never change; NULL: it can */
-	const char *refusal; /* the source's own words for that; may be NULL */
-	bool is_gone;        /* the fault is that it has been expunged since it was listed */
-	bool is_unavailable; /* the source has refused it with a temporary failure */
-	bool is_refused;     /* or with any other */
+	/* Why the message cannot be copied, in words that never change, or NULL. */
+	const char *fault;
+	const char *refusal; /* the source's own words for the fault; may be NULL */
+	bool is_gone;        /* the message has been expunged since it was listed */
+	bool is_unavailable; /* the source has refused the message with a temporary failure */
+	bool is_refused;     /* the source has refused the message with another failure */
 	uint64_t gmail_id;   /* 0: none */
-	const struct gmail_original *original; /* not NULL: its content is not fetched */
+	const struct gmail_original *original; /* if set, the message's content is not fetched */
 	bool has_facts;                        /* the flags, date and size are set */
 	struct slice *flags;
 	size_t flag_count;
@@ -105,9 +107,10 @@ struct source_message {
 	bool may_lack_nul;    /* a 0x80 in the content may stand for NUL */
 };
 
-/* Commands that are sent ahead of their use, and the answers. */
+/* Commands that are pipelined before their responses are needed, and those responses. */
 struct asking_ahead {
-	const struct source_mailbox *about; /* not NULL: source_ask_strings only collects */
+	/* While this is set, source_ask_strings() only collects commands. */
+	const struct source_mailbox *about;
 	struct question *questions;
 	size_t count;
 	struct hash_map answered; /* by command */
@@ -129,18 +132,18 @@ struct source {
 	struct slice capabilities;
 	size_t foreign_count;          /* shared mailboxes that are not chosen */
 	struct source_numbers numbers; /* of the selected mailbox */
-	uint32_t exists, recent;       /* its messages when it was opened */
+	uint32_t exists, recent;       /* the selected mailbox's counts when it was opened */
 	const struct source_mailbox *selected;
 	bool is_writable;
-	/* From the last source_uids(): how many messages it counts but does not list, and the UIDs
-	 * of a few that it does; 0: none. */
+	/* Set by the last source_uids(). `shortfall` is how many messages the source counts but
+	 * does not list. `samples` has a few listed UIDs, or zeros. */
 	uint32_t shortfall, samples[SOURCE_SAMPLES];
 	struct imap_throttle throttle;
-	import_token_getter get_token; /* with config.context; may be NULL */
+	import_token_getter get_token; /* is called with config.context; may be NULL */
 	struct mutex *large_messages;  /* may be NULL */
 	bool reads_labels;             /* Gmail's Important and Starred become flags */
-	/* The caller has waited long enough, so messages get a fault even if the source serves
-	 * none. The second is set when that happens. */
+	/* `gives_up` means that the caller has waited long enough, so messages get a fault even
+	 * during an outage. `has_given_up` is set when that happens. */
 	bool gives_up, has_given_up;
 	/* An import shares the pool's memory, and asks outage.c about refusals. */
 	bool is_import, is_probing;
@@ -153,11 +156,12 @@ struct source {
 MUST_CHECK struct error *source_open(struct op *op, struct source *source);
 void source_close(struct source *source);
 
-/* Replaces a broken connection, and opens the selected mailbox again. The list stays valid.
- * ERR_UNAVAILABLE: also if the mailbox has gone or has been renumbered. */
+/* Replaces a broken connection, and opens the selected mailbox again. The list of mailboxes stays
+ * valid. It also fails with ERR_UNAVAILABLE if the mailbox has gone or has been renumbered. */
 MUST_CHECK struct error *source_reconnect(struct op *op, struct source *source);
 
-/* Only the second half of that. `before` is a copy from when the mailbox was selected. */
+/* Opens the selected mailbox again, as source_reconnect() does. `before` is a copy of the source
+ * from when the mailbox was selected. */
 MUST_CHECK struct error *source_reselect(
 	struct op *op, struct source *source, const struct source *before);
 
@@ -201,8 +205,9 @@ typedef void (*flags_taker)(void *context, const struct imap_fetched *fetched);
 MUST_CHECK struct error *source_read_flags(struct op *op, struct source *source,
 	const uint32_t *uids, size_t count, flags_taker take, void *context);
 
-/* The strings of each response with this name, as imap_strings_parse gives them, without the first
- * of each. In the operation's arena. ERR_NOT_FOUND: the source refuses the command. */
+/* Sends a command, and returns the strings of the responses named `response`, as
+ * imap_strings_parse() gives them, without each response's first string. The result is in the
+ * operation's arena. Fails with ERR_NOT_FOUND if the source refuses the command. */
 MUST_CHECK struct error *source_ask_strings(struct op *op, struct source *source,
 	const char *command, const char *response, struct slice **ret_strings, size_t *ret_count);
 
@@ -231,16 +236,18 @@ MUST_CHECK struct error *source_append(struct op *op, struct source *source,
 
 enum refused_thing { REFUSED_COMMAND, REFUSED_MAILBOX, REFUSED_MESSAGE };
 
-/* ERR_UNAVAILABLE if the source also refuses what worked before. Otherwise the caller must repeat
- * its command once, because an outage may just have ended. Only for an import. */
+/* Fails with ERR_UNAVAILABLE if the source also refuses what worked before. Otherwise the caller
+ * must repeat its command once, because an outage may just have ended. Only an import may call
+ * this. */
 MUST_CHECK struct error *source_rule_out_outage(
 	struct op *op, struct source *source, enum refused_thing thing, const char *refusal);
 
-/* As imap_client_command, with both of those steps after a refusal. */
+/* Like imap_client_command(), but after a refusal an import calls source_rule_out_outage() and
+ * repeats the command. */
 MUST_CHECK struct error *source_command(struct op *op, struct source *source,
 	enum refused_thing thing, struct slice command, imap_visitor visit, void *context);
 
-/* Returns `err`, or ERR_UNAVAILABLE if that is a login or a listing that an outage has refused.
+/* Returns `err`, or ERR_UNAVAILABLE if `err` is a refused login or LIST that an outage explains.
  * The source must be closed. */
 MUST_CHECK struct error *import_judge_login(
 	struct op *op, struct importing *importing, struct error *err);
@@ -248,7 +255,8 @@ MUST_CHECK struct error *import_judge_login(
 /* ---- source_uids.c ---- */
 
 /* Returns the selected mailbox's UIDs in ascending order, in the operation's arena. The caller must
- * report source->shortfall, and must not take a missing UID for expunged while there is one. */
+ * report source->shortfall, and must not treat a missing UID as expunged while the shortfall is
+ * nonzero. */
 MUST_CHECK struct error *source_uids(
 	struct op *op, struct source *source, uint32_t **ret_uids, size_t *ret_count);
 
@@ -261,19 +269,20 @@ MUST_CHECK struct error *source_has_lost(
 
 /* ---- source_fetch.c ---- */
 
-/* As source_read_facts. A message that the source refuses, or drops the connection at, gets a
- * fault, and the others are still read. */
+/* Like source_read_facts(), but a message that the source refuses, or at which it drops the
+ * connection, gets a fault. The other messages are still read. */
 MUST_CHECK struct error *source_fetch_facts(
 	struct op *op, struct source *source, struct source_message *messages, size_t count);
 
 struct source_taker {
-	const struct uid_set *known; /* their content is not fetched; may be NULL */
-	/* Gets each message once, in order: either one that has a fault or an original or is known,
-	 * or several with their content and date. They live as long as the call. */
+	const struct uid_set *known; /* UIDs whose content is not fetched; may be NULL */
+	/* Receives each message once, in order. A call has either several messages with their
+	 * content and date, or a single message that has a fault, has an original or is known. The
+	 * messages are valid only during the call. */
 	struct error *(*take)(
 		struct op *op, void *context, const struct source_message *messages, size_t count);
 	void *context;
-	bool has_failed; /* result: the error is that of `take` or `find_original` */
+	bool has_failed; /* result: the error came from `take` or `find_original` */
 	/* May set message->original, from the message's facts. May be NULL. */
 	struct error *(*find_original)(
 		struct op *op, void *context, struct source_message *message);
@@ -299,7 +308,8 @@ struct census_folder {
 	uint32_t uidvalidity, uidnext, exists;
 };
 
-/* Where each of the user's messages is. It outlasts the connection. Zeroed at first. */
+/* Records which folders have each of the user's messages. The census outlasts the connection.
+ * Zero-initialise it. */
 struct census {
 	uint64_t taken_ns; /* 0: it has not been taken */
 	struct arena arena;
@@ -312,15 +322,16 @@ struct census {
 /* Reads all of the user's folders, so it changes the selected mailbox. */
 MUST_CHECK struct error *census_take(struct op *op, struct source *source, struct census *census);
 
-/* Frees it, and leaves it as it was at first. */
+/* Frees the census, and resets it to zero. */
 void census_forget(struct census *census);
 
 /* Returns the number of sightings with this id. */
 size_t census_find(const struct census *census, uint64_t id, const struct sighting **ret_first);
 
-/* Removes from the UIDs of the selected view those whose mail is in another folder, and those that
- * have arrived since the census. *ret_elsewhere counts the former. `done` may be NULL, or is an
- * import that is past the other folders; mail that it has missed there stays. */
+/* Removes from the selected view's UIDs the messages that are in another folder, and counts them in
+ * *ret_elsewhere. It also removes messages that have arrived since the census. `done` is NULL, or
+ * an import that has finished the other folders; a message that this import missed there stays in
+ * the list. */
 MUST_CHECK struct error *census_keep_own(struct op *op, struct census *census,
 	const struct source *source, const struct importing *done, uint32_t *uids,
 	size_t *inout_count, size_t *ret_elsewhere);
@@ -328,19 +339,20 @@ MUST_CHECK struct error *census_keep_own(struct op *op, struct census *census,
 /* Notes that a message of the current mailbox has been reported as failed. */
 void census_note_failure(struct op *op, struct importing *importing, uint32_t uid);
 
-/* Removes from the work's UIDs those whose mail has been imported from another view, which 0.6.0
- * copied like a folder. Adds their number to *inout_elsewhere. */
+/* Removes from the work's UIDs the messages that were imported from another view, because release
+ * 0.6.0 copied views like folders. Adds their number to *inout_elsewhere. */
 MUST_CHECK struct error *census_drop_imported(
 	struct op *op, struct importing *importing, size_t *inout_elsewhere);
 
-/* Is it a virtual folder, all of whose mail is in the user's other folders? It changes the selected
- * mailbox. */
+/* Sets *ret_is if the mailbox is a view, all of whose mail is in the user's other folders. This
+ * changes the selected mailbox. */
 MUST_CHECK struct error *source_is_view(
 	struct op *op, struct source *source, const struct source_mailbox *mailbox, bool *ret_is);
 
 /* ---- source_ahead.c ---- */
 
-/* For source_ask_strings. True: the command is collected, or has been answered. */
+/* Lets source_ask_strings() skip a command. Returns true if the command was only collected for the
+ * pipeline, or its response is already known. */
 bool source_knows_answer(struct source *source, const char *command, const char *response,
 	struct slice **ret_strings, size_t *ret_count);
 
@@ -357,7 +369,8 @@ struct source_status {
 	uint32_t exists;
 };
 
-/* Has that shown all four numbers of the mailbox, and with these values? */
+/* Returns true if source_ask_ahead() got the mailbox's UIDVALIDITY, UIDNEXT, MESSAGES and
+ * HIGHESTMODSEQ, and all equal those of `before`. */
 bool source_is_unchanged(struct op *op, struct source *source, const struct source_mailbox *mailbox,
 	struct source_status before);
 
@@ -379,7 +392,8 @@ MUST_CHECK struct error *record_sources(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *record_find_source(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, bool *ret_found,
 	struct imported_source *ret_source);
-/* Unless the row has rights, it keeps the recorded ones. */
+/* Writes a remote mailbox's record. The recorded rights are kept unless source->has_rights is
+ * set. */
 MUST_CHECK struct error *record_put_source(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, const struct imported_source *source);
 
@@ -417,18 +431,18 @@ struct mailbox_work {
 	struct mailbox_id target;
 	bool is_target_new;            /* this import has created it */
 	bool is_first;                 /* no earlier step has recorded the mailbox */
-	bool keeps_uids;               /* so far */
-	struct source_numbers numbers; /* when it was opened */
+	bool keeps_uids;               /* the target still has the source's UIDs */
+	struct source_numbers numbers; /* as they were when the mailbox was opened */
 	struct arena arena;            /* holds the members below */
 	uint32_t *uids;                /* the source's UIDs to process, ascending */
 	size_t uid_count;
 	size_t next;
-	/* From Gmail: our UIDs of recent copies in the target that have no record, by message id.
-	 */
+	/* In an import from Gmail, maps a message id to a recent copy in the target that has no
+	 * record. */
 	struct hash_map unrecorded;
 	struct uid_set known; /* in an import: those of `uids` that were imported earlier */
-	/* For an export. `uids` are then ours, except in a comparison, where they are the other
-	 * server's. */
+	/* The members below are for an export. `uids` are then our UIDs, except in a comparison,
+	 * where they are the other server's. */
 	const uint32_t *ours;      /* in a comparison: our UID for each of `uids` */
 	struct hash_map unclaimed; /* remote messages without a record: lists of struct unclaimed */
 	struct kept_flags kept;
@@ -452,10 +466,11 @@ struct importing {
 	struct sync_state sync;
 	struct census census;
 	struct hash_map failures;  /* see census_note_failure */
-	atomic_bool has_served;    /* unless the configuration has one */
+	atomic_bool has_served;    /* used unless config.has_served is set */
 	uint64_t failing_since_ns; /* 0: the source is responding */
-	uint64_t failed_before_ns; /* how long it had been failing by then */
-	uint64_t step_began_ns;    /* a step decides only once whether to give up */
+	uint64_t failed_before_ns; /* how long the source had failed before failing_since_ns */
+	/* A fixed time, so that a step decides only once whether to give up. */
+	uint64_t step_began_ns;
 };
 
 /* Opens the target mailbox, and finds the messages that were imported earlier. */
@@ -485,7 +500,7 @@ struct gmail_original {
 /* Are a message's further labels copied here, instead of downloaded? */
 bool gmail_shares_content(const struct importing *importing);
 
-/* Fills work.unrecorded. `recorded` has the target's UIDs for which a record stands. */
+/* Fills work.unrecorded. `recorded` has the target's UIDs that have a record. */
 MUST_CHECK struct error *gmail_find_unrecorded(
 	struct op *op, struct importing *importing, const struct uid_set *recorded);
 
@@ -503,8 +518,8 @@ MUST_CHECK struct error *gmail_copy(struct op *op, struct importing *importing,
 MUST_CHECK struct error *sync_prepare(
 	struct op *op, struct importing *importing, bool *ret_of_source);
 
-/* Counts a record of the current mailbox from an earlier UIDVALIDITY as vanished, unless it is
- * already. */
+/* Adds a record of the current mailbox from an earlier UIDVALIDITY to the vanished messages, unless
+ * it is already among them. */
 void sync_note_renumbered(struct importing *importing, const struct record *record);
 
 /* Discards the result of sync_prepare(). */
@@ -514,54 +529,59 @@ void sync_reset(struct importing *importing);
 MUST_CHECK struct error *sync_flags(struct op *op, struct importing *importing,
 	const struct source_message *message, struct import_report *report);
 
-/* If a new message has the content of a vanished one, moves that one and sets *ret_is_done. */
+/* If a new message has the content of a vanished message, moves the vanished message's local copy
+ * and sets *ret_is_done. */
 MUST_CHECK struct error *sync_move(struct op *op, struct importing *importing,
 	const struct source_message *message, struct slice sha256, struct import_report *report,
 	bool *ret_is_done);
 
-/* The same for a message that has been imported again to keep its UID: expunges the vanished one.
- */
+/* Replaces sync_move() for a message that was imported again to keep its UID. It expunges the
+ * vanished message's local copy. */
 MUST_CHECK struct error *sync_remove_moved(struct op *op, struct importing *importing,
 	struct slice sha256, struct import_report *report);
 
-/* After the last mailbox: takes out of INBOX what has left Gmail's inbox and kept a label. */
+/* Removes from INBOX the messages that have left Gmail's inbox and kept a label. Call it after the
+ * last mailbox. */
 MUST_CHECK struct error *sync_archived(
 	struct op *op, struct importing *importing, struct import_report *report);
 
 /* ---- details.c ---- */
 
-/* What the source has beside a folder's messages. The strings come in pairs. */
+/* A folder's ACL and METADATA at the source. Each array holds pairs of a name and a value. */
 struct folder_details {
 	struct slice name; /* for the report */
 	bool has_acl, has_metadata;
-	bool is_foreign; /* the user who reads it does not own it */
+	bool is_foreign; /* the logged-in user does not own the folder */
 	struct slice *acl, *metadata;
 	size_t acl_count, metadata_count;
-	const struct mailbox_work *work; /* of an import; NULL for a move, which keeps all names */
+	/* The import's current mailbox; NULL for a move, which keeps all names. */
+	const struct mailbox_work *work;
 };
 
 enum details_mode {
-	DETAILS_ADD,     /* what is only here stays */
-	DETAILS_MIRROR,  /* what is only here goes */
+	DETAILS_ADD,     /* entries that exist only here are kept */
+	DETAILS_MIRROR,  /* entries that exist only here are removed */
 	DETAILS_COMPARE, /* nothing changes */
 	DETAILS_CHECK,   /* nothing changes, and only what could not be stored is reported */
 };
 
-/* `mailbox` NULL: the account's private entries. What the source refuses is reported. */
+/* Reads a mailbox's ACL and METADATA, or the account's private entries if `mailbox` is NULL. It
+ * reports what the source refuses. */
 MUST_CHECK struct error *details_read(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, struct import_report *report,
 	struct folder_details *ret_details);
 
-/* `folder` NULL: the account. Reports what cannot be stored, or differs. */
+/* Applies the details to `folder`, or to the account if `folder` is NULL. It reports entries that
+ * differ or cannot be stored. */
 MUST_CHECK struct error *details_apply(struct op *op, const struct import_config *config,
 	const struct source *source, const struct folder_details *details,
 	const struct mailbox_status *folder, enum details_mode mode, struct import_report *report);
 
 /* ---- grantees.c, rights.c ---- */
 
-/* Finds who has a name of the source's ACL here. The entry has no rights, and the owner's account
- * if the name needs none. `earlier` is the name's entry in the last run, or NULL. ERR_INVALID or
- * ERR_DENIED: nobody has the name, or it is in doubt. */
+/* Finds the local grantee for a name in the source's ACL. *ret_entry has no rights, and has the
+ * owner's account if the name needs no entry. `earlier` is the name's entry from the last run, or
+ * NULL. Fails with ERR_INVALID or ERR_DENIED if the name is unknown or in doubt. */
 MUST_CHECK struct error *grantee_find(struct op *op, const struct import_config *config,
 	const struct import_request *request, const struct folder_details *details,
 	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry);
@@ -582,8 +602,9 @@ struct source_uidls {
 MUST_CHECK struct error *uidls_fetch(struct op *op, const struct import_config *config,
 	struct remote *pop3, struct source_uidls *ret_uidls);
 
-/* Gives them to the messages in INBOX that have their content, and reports those that none has.
- * `mirrors`: the account forgets all others. */
+/* Assigns each UIDL to the message in INBOX that has the same content, and reports the UIDLs that
+ * match no message. With `mirrors`, the account also drops the UIDLs that the source or INBOX no
+ * longer has. */
 MUST_CHECK struct error *uidls_match(struct op *op, const struct import_config *config,
 	const struct source_uidls *uidls, bool mirrors, struct import_report *report);
 
@@ -611,8 +632,8 @@ MUST_CHECK struct error *export_batch(struct op *op, struct importing *importing
 /* True if this error from opening a mailbox means that the mailbox is skipped. */
 bool import_gives_up_mailbox(const struct importing *importing, const struct error *err);
 
-/* Does the import take only that mail of the mailbox which is in no other? A folder that keeps its
- * UIDs must have all its messages. */
+/* Returns true if the import takes from this mailbox only the mail that is in no other folder. A
+ * folder that keeps its UIDs must have all its messages. */
 static inline bool import_takes_own_mail(
 	const struct importing *importing, const struct source_mailbox *mailbox)
 {
@@ -623,12 +644,12 @@ static inline bool import_takes_own_mail(
 void import_report_message(struct op *op, const struct importing *importing,
 	struct import_report *report, enum import_count what, uint32_t uid, const char *why);
 
-/* The same, with the message's date. */
+/* Like import_report_message(), but the finding includes the message's date. */
 void import_report_dated(struct op *op, const struct importing *importing,
 	struct import_report *report, enum import_count what, const struct source_message *message,
 	const char *why);
 
-/* The same for anything else. */
+/* Counts and reports a finding that is not about one message. */
 void import_note(struct op *op, struct import_report *report, enum import_count what,
 	const char *format, ...) PRINTF_LIKE(4, 5);
 

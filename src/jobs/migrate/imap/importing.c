@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "jobs/migrate/imap/import_private.h"
 
-/* A view is not compared with what the other folders held longer ago than this. */
+/* The census is taken again for a view if it is older than this. */
 #define CENSUS_AGE_MAX_NS (600 * NS_PER_S)
 
 struct import_limits import_limits = {
@@ -305,8 +305,8 @@ static struct error *deal_with(
 	struct importing *importing = ((struct batch *)context)->importing;
 	struct import_report *report = ((struct batch *)context)->report;
 	if (messages->fault) {
-		/* An export's comparison has found a message of ours that the other server lacks.
-		 */
+		/* A message that is gone from the other server is a failure only when an export is
+		 * compared, because we still have the message. */
 		const bool is_excused = messages->is_gone && !importing->config.goes_out;
 		if (!messages->is_gone)
 			census_note_failure(op, importing, messages->uid);
@@ -350,14 +350,15 @@ static struct error *run_batch(struct op *op, struct importing *importing,
 	return NULL;
 }
 
-/* ---- Beside the messages ---- */
+/* ---- ACLs, METADATA and UIDLs ---- */
 
 static bool is_inbox(const struct importing *importing)
 {
 	return slice_equal(importing->work.from->path, SLICE("INBOX"));
 }
 
-/* *ret_folder is NULL if a comparison finds none. */
+/* Finds the local folder of the current mailbox. *ret_folder is NULL if a comparison finds no such
+ * folder. */
 static struct error *find_folder(
 	struct op *op, struct importing *importing, const struct mailbox_status **ret_folder)
 {
@@ -513,13 +514,14 @@ static struct error *list_messages(struct op *op, struct importing *importing,
 	if (!takes_own)
 		return NULL;
 
-	/* A comparison reports in the other folder what is missing there. */
+	/* A comparison reports a missing message under its other folder, not under the view. */
 	const bool is_last = !slice_equal(mailbox->key, mailbox->raw);
 	const struct importing *done =
 		is_last && !importing->config.only_compares ? importing : NULL;
 	TRY(census_keep_own(
 		op, &importing->census, source, done, work->uids, &work->uid_count, &elsewhere));
-	/* An import moves such mail, so only a comparison leaves it out. */
+	/* An import moves mail that came from another view, so only a comparison excludes that mail
+	 * here. */
 	if (!importing->config.syncs)
 		TRY(census_drop_imported(op, importing, &elsewhere));
 	direct_to_archive(importing, mailbox);
@@ -715,7 +717,8 @@ struct error *importing_step(struct op *op, struct importing *importing, struct 
 	struct error *err = step(op, importing, &position, report, ret_more, &of_source);
 	if (err) {
 		memcpy(report->counts, before.counts, sizeof(before.counts));
-		/* The step may have taken a vanished message without recording its move. */
+		/* The step may have removed a message from the vanished ones without recording its
+		 * move. */
 		if (!of_source || !importing->sync.is_prepared)
 			sync_reset(importing);
 		if (of_source)

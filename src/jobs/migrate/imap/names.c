@@ -20,8 +20,9 @@ static bool decode_name(struct arena *arena, struct slice raw, struct slice *ret
 	return utf8_is_valid(raw);
 }
 
-/* "INBOX." of servers that have everything below INBOX. The prefix of a further personal namespace
- * stays, or its folders would take the names of others. */
+/* Removes the personal namespace's prefix, such as "INBOX." on servers that have everything below
+ * INBOX. The prefix of a further personal namespace stays, or its folders would collide with other
+ * folders. */
 static struct slice without_prefix(const struct imap_namespaces *namespaces, struct slice raw)
 {
 	struct slice prefix = SLICE_NONE;
@@ -35,7 +36,7 @@ static struct slice without_prefix(const struct imap_namespaces *namespaces, str
 		       : raw;
 }
 
-/* *ret_rest is what follows the prefix. */
+/* Returns the namespace of a mailbox name, and sets *ret_rest to the name without the prefix. */
 static enum source_space space_of(
 	const struct imap_namespaces *namespaces, struct slice raw, struct slice *ret_rest)
 {
@@ -102,7 +103,8 @@ void source_name(struct arena *arena, const struct import_request *request,
 	mailbox->below = is_inbox ? SLICE("INBOX") : in_our_form(arena, rest, delimiter);
 	mailbox->own = mailbox->space == SPACE_OWN ? mailbox->below
 						   : in_our_form(arena, mailbox->name, delimiter);
-	/* The shared account's folders get a prefix of their own here. */
+	/* The shared namespace's prefix is dropped, because the shared account's folders get their
+	 * own prefix here. */
 	mailbox->path = mailbox->space == SPACE_SHARED && mailbox->below.len ? mailbox->below
 									     : mailbox->own;
 	if (request->into.len && is_inbox)
@@ -128,8 +130,8 @@ static bool needs_path(const struct source_mailbox *mailbox)
 	return mailbox->is_selectable && mailbox->is_chosen && !mailbox->fault;
 }
 
-/* Of namesakes, such as two Unicode forms of one name, that which clients know by the name keeps
- * it. The others get a number. */
+/* If several mailboxes map to one path, such as two Unicode forms of one name, the mailbox whose
+ * name stays the same for clients keeps the path. The other paths get a number. */
 void source_settle_paths(
 	struct op *op, struct arena *arena, struct source_mailbox *mailboxes, size_t count)
 {

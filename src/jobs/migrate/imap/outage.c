@@ -1,5 +1,6 @@
 /* Distinguishes an outage of the source from the refusal of one user, mailbox or message. Services
- * use any words for an outage, so it shows only in that what worked before fails too. */
+ * describe an outage in arbitrary words, so the only reliable sign is that commands which worked
+ * before fail too. */
 
 #include "jobs/migrate/imap/import_private.h"
 
@@ -62,7 +63,8 @@ static struct error *probe_messages(struct op *op, struct probing *probing)
 struct error *source_rule_out_outage(
 	struct op *op, struct source *source, enum refused_thing thing, const char *refusal)
 {
-	/* Every session has begun with a LIST. */
+	/* The first probe is a LIST, because that command has worked at the start of every
+	 * session. */
 	struct probing probing = {source};
 	TRY(note_result(&probing,
 		imap_client_command(op, source->client, SLICE("LIST \"\" \"INBOX\""), NULL, NULL)));
@@ -107,7 +109,7 @@ struct error *import_judge_login(struct op *op, struct importing *importing, str
 						 : OTHERS_UNKNOWN;
 	bool is_outage = others == OTHERS_REFUSED;
 	if (others == OTHERS_ADMITTED) {
-		/* The outage may have ended in between. */
+		/* Try this user's login again, because the outage may have ended meanwhile. */
 		is_outage = !source_open(op, source);
 		source_close(source);
 	} else if (others == OTHERS_UNKNOWN) {

@@ -14,7 +14,9 @@ static struct {
 	struct mutex lock;
 	uint64_t turns_max, bytes_max;
 	uint64_t turns, bytes;
-	bool has_waiter; /* for bytes; it goes first, so that smaller messages cannot starve it */
+	/* A thread is waiting for memory. It goes first, so that smaller messages cannot starve
+	 * it. */
+	bool has_waiter;
 	struct pool_member *members;
 } pool = {MUTEX_INIT, TURNS_MAX, UINT64_MAX};
 

@@ -1,17 +1,17 @@
 #pragma once
 
-/* Shares a node's memory among its imports: the turns of the domains' users, and room for large
- * messages. Any thread. */
+/* Shares a node's memory among its imports, by limiting the turns of domain imports and the bytes
+ * of large messages. Thread-safe. */
 
 #include "base/op.h"
 
-/* Call it before threads start. 0: there is no limit. */
+/* Sizes the pool from the memory limit, where 0 means no limit. Call it before threads start. */
 void import_pool_plan(uint64_t memory_limit);
 
 /* One domain's import. Its fields belong to the pool. */
 struct pool_member {
 	size_t turns;
-	uint64_t refused_ns; /* when it last asked for a turn in vain; 0: it has had one since */
+	uint64_t refused_ns; /* when a turn was last refused; 0 after a turn is granted */
 	uint64_t served_ns;
 	struct pool_member *next;
 };
@@ -23,8 +23,8 @@ void import_pool_leave(struct pool_member *member);
 bool import_pool_take_turn(struct pool_member *member);
 void import_pool_end_turn(struct pool_member *member);
 
-/* Ends the turn and returns true if a member waits that has at least two turns fewer or, once the
- * turn `has_lasted`, none at all. */
+/* Ends the turn and returns true if a waiting member has at least two turns fewer than this member.
+ * If `has_lasted`, it also yields to a waiting member that has no turn. */
 bool import_pool_yield_turn(struct pool_member *member, bool has_lasted);
 
 /* Waits for room for a message. Returns false as soon as `goes_on` does. */

@@ -17,7 +17,7 @@ struct source_uidl {
 	struct slice uidl;
 	bool has_digest;
 	uint8_t digest[SHA256_SIZE];
-	struct source_uidl *next; /* with the same digest */
+	struct source_uidl *next; /* the next UIDL with the same digest */
 };
 
 /* ---- Recognising a message ---- */
@@ -121,7 +121,7 @@ static struct error *read_tops(struct op *op, const struct import_config *config
 	return NULL;
 }
 
-/* Those that `kept` lacks, each once. */
+/* Returns the source's UIDLs that `kept` lacks, without duplicates. */
 static size_t find_wanted(struct op *op, const struct kept_uidls *kept,
 	const struct source_uidls *uidls, struct source_uidl ***ret_wanted)
 {
@@ -157,7 +157,7 @@ struct matching {
 	struct uidvalidity_history history;
 	struct kept_uidls kept;
 	struct hash_map unmatched; /* by digest: lists of struct source_uidl, in their order */
-	struct kept_uidl *found;   /* with room for all */
+	struct kept_uidl *found;   /* has room for every wanted UIDL */
 	size_t found_count;
 };
 

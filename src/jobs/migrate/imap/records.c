@@ -48,7 +48,7 @@ struct error *record_find_source(struct op *op, struct mail_store *store, struct
 struct error *record_put_source(struct op *op, struct mail_store *store, struct account_id account,
 	struct uuid id, const struct imported_source *source)
 {
-	/* No rights have been applied to a mailbox that is new. */
+	/* A new mailbox's record starts with an empty set of applied rights. */
 	struct imported_source row = *source, before = {.has_rights = true};
 	if (!row.has_rights) {
 		TRY(record_find_source(op, store, account, id, &(bool){false}, &before));
@@ -207,7 +207,8 @@ struct error *import_earlier_name(struct op *op, struct mail_store *store,
 		const struct imported_source *one = &sources[i].source;
 		const struct import_request same = {
 			.host = request->host, .user = one->user, .into = request->into};
-		/* Only the id shows `into`. It is of the encoded name, so ASCII names match. */
+		/* Only the record's id reveals `into`. The id hashes the mailbox's encoded name,
+		 * and the row has the decoded name, so the comparison relies on ASCII names. */
 		if (one->user.len &&
 			uuid_equal(sources[i].id, record_id(&same, false, one->mailbox)) &&
 			(!ret_name->len || slice_equal_nocase(one->user, wanted)))

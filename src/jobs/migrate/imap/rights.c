@@ -84,7 +84,8 @@ static struct error *read_entry(struct merge *m, const struct source *source,
 		grantee_find(m->op, m->config, source->request, m->details, name, earlier, &entry);
 	const bool is_denial = slice_starts_with(name, SLICE("-"));
 	m->lacks_denial |= err && is_denial && m->details->work;
-	/* A name in doubt loses its rights, but the record keeps whose it was. A denial stays. */
+	/* A name in doubt loses its rights, but the record keeps the name's grantee. A negative
+	 * entry stays in force. */
 	if (err && earlier) {
 		struct grant *former = grant_for(m, earlier);
 		former->there |= is_denial ? earlier->rights : 0;
@@ -149,7 +150,8 @@ static struct error *change(const struct merge *m, struct mailbox_id folder,
 	return rights ? mailbox_change_acl(m->op, m->config->store, change.by, &change) : NULL;
 }
 
-/* Rights that cannot be added leave grant->there, so that the next run tries them again. */
+/* Rights that cannot be added are cleared from grant->there, so that the next run tries them
+ * again. */
 static struct error *apply_grant(
 	const struct merge *m, struct mailbox_id folder, struct grant *grant, unsigned before)
 {
@@ -175,8 +177,8 @@ static struct error *record_rights(
 	struct acl applied = {ARENA_ARRAY(&m->op->arena, struct acl_entry, named + 1), named};
 	for (size_t i = 0; i < named; i++) {
 		const struct grant *one = &m->grants[i];
-		/* Rights that were revoked here stay recorded, or they would look new after the
-		 * doubt. */
+		/* Rights that were revoked here stay recorded, or they would look new once the name
+		 * is no longer in doubt. */
 		const unsigned revoked = one->in_doubt & one->recorded & ~one->here;
 		applied.entries[i] = (struct acl_entry){one->entry.account, one->old_name,
 			one->entry.is_negative, one->there | revoked};

@@ -117,7 +117,8 @@ static struct source_mailbox describe(
 		mailbox.is_chosen = mailbox.own.len && source_is_chosen(request, &mailbox);
 		return mailbox;
 	}
-	/* No pattern can be matched with a name that cannot be read, which must be reported. */
+	/* A name that cannot be decoded matches no pattern. It counts as chosen, so that its fault
+	 * is reported. */
 	mailbox.is_chosen = !mailbox.own.len || source_is_chosen(request, &mailbox);
 	mailbox.special_use = special_use_of(listed);
 	mailbox.has_all = has_attribute(listed, SLICE("\\All"));
@@ -147,7 +148,8 @@ static struct error *keep_listed(
 	return NULL;
 }
 
-/* An administrator may see the folders of all users, so only those that matter are kept. */
+/* An administrator may see the folders of all users, so a foreign folder is kept only if it is
+ * chosen or subscribed. */
 static struct error *note_listed(struct op *op, void *context, const struct imap_response *response)
 {
 	struct listing *listing = context;
@@ -318,7 +320,7 @@ static struct error *log_in_with_token(
 	return imap_client_open(op, &source->config, ret_client);
 }
 
-/* A token can be revoked before it expires, so a refusal is worth a new one. */
+/* A token can be revoked before it expires, so a refused login is retried with a new token. */
 static struct error *log_in(struct op *op, struct source *source, struct imap_client **ret_client)
 {
 	if (!source->get_token)
@@ -389,7 +391,7 @@ struct error *source_reselect(struct op *op, struct source *source, const struct
 		return op_fail(op, ERR_UNAVAILABLE,
 			SLICE_FMT " has changed while the connection was lost",
 			SLICE_ARG(before->selected->name));
-	/* The caller's list of UIDs belongs to these. */
+	/* Restore the earlier numbers, because the caller's list of UIDs corresponds to them. */
 	source->numbers = before->numbers;
 	source->exists = before->exists;
 	source->recent = before->recent;
@@ -430,7 +432,7 @@ static struct error *note_opened(struct op *op, void *context, const struct imap
 	return NULL;
 }
 
-/* Prefers INBOX. Returns NULL if there is no other. */
+/* Returns another selectable mailbox, preferably INBOX, or NULL. */
 static const struct source_mailbox *other_than(
 	const struct source *source, const struct source_mailbox *mailbox)
 {

@@ -1,5 +1,6 @@
-/* Pipelines the questions about all folders, so that an unchanged folder costs no round trip. What
- * is refused, or cannot be matched with its question, is asked again when it is needed. */
+/* Pipelines the commands about all folders, so that an unchanged folder costs no round trip. A
+ * command that is refused, or whose response cannot be matched, is sent again when its result is
+ * needed. */
 
 #include "jobs/migrate/imap/import_private.h"
 
@@ -78,7 +79,7 @@ static const char *status_command(struct op *op, const struct source_mailbox *ma
 		remote_quote(&op->arena, mailbox->raw));
 }
 
-/* Collected questions have empty answers, so details_read has nothing to report. */
+/* A collected command returns an empty result, so details_read() has nothing to report. */
 static struct error *collect(
 	struct op *op, struct source *source, const struct source_mailbox *mailbox)
 {

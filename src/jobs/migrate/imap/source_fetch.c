@@ -217,7 +217,7 @@ static struct error *fetch_content(
 	struct error *err = read_content(op, source, messages, count);
 	bool has_failed = err != NULL;
 	TRY(recover(op, source, err));
-	/* What came before the failure may be cut short. */
+	/* Content that arrived before the failure may be truncated. */
 	if (has_failed)
 		arena_release(&op->arena, mark);
 	for (struct source_message *one = messages; one < messages + count; one++)

@@ -57,7 +57,7 @@ static uint32_t shortfall_of(const struct source *source, const struct found_uid
 }
 
 /* A server with a limit returns the highest UIDs (RFC 9738 3.1), so each search continues below the
- * last. That also serves a server which does not announce its limit. */
+ * lowest UID found so far. This also works for a server that does not announce its limit. */
 static struct error *search_all(struct op *op, struct source *source, struct found_uids *found)
 {
 	const char *command = "UID SEARCH ALL";

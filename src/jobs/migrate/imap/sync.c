@@ -10,7 +10,7 @@
 struct vanished {
 	struct uuid source;
 	struct record record;
-	struct vanished *next; /* with the same SHA-256 */
+	struct vanished *next; /* the next vanished message with the same SHA-256 */
 };
 
 struct location {
@@ -78,7 +78,7 @@ static struct error *read_uids(struct op *op, struct importing *importing,
 	const struct source_mailbox *mailbox, struct survey *survey)
 {
 	struct source *source = &importing->source;
-	/* Mail that has been filed in another folder has left a view's own. */
+	/* A message that has been filed in another folder counts as vanished from a view. */
 	const bool is_view =
 		import_takes_own_mail(importing, mailbox) && mailbox->is_chosen && !mailbox->fault;
 	uint32_t *uids;
@@ -296,7 +296,7 @@ struct archiving {
 	struct mailbox_list folders;
 };
 
-/* A change that changes nothing still verifies the message's bytes. */
+/* Applies an empty change, because message_change_apply() verifies the message's content. */
 static struct error *has_content(struct op *op, const struct import_config *config,
 	const struct imported_message *row, bool *ret_has)
 {
@@ -359,7 +359,8 @@ static struct error *note_labelled(struct op *op, void *context, const struct re
 	for (const struct vanished *one =
 			hash_map_find(&archiving->importing->sync.vanished, record->message.sha256);
 		one; one = one->next) {
-		/* Mail that has lost this label too may have been deleted, and then stays. */
+		/* A message that has lost this label too may have been deleted in Gmail, so it
+		 * stays in INBOX. */
 		if (uuid_equal(one->source, archiving->label))
 			return NULL;
 		if (uuid_equal(one->source, archiving->inbox.id) &&

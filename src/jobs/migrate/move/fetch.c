@@ -49,7 +49,8 @@ struct error *fetch_append(struct op *op, struct fetching *fetching, struct appe
 	struct mover *mover = fetching->mover;
 	struct append_result result;
 	uint32_t uid = message.uid;
-	/* A once-key marks mail that is added after the switch, with a UID of our own. */
+	/* Only mail that is added after the switch has an idempotency key. Such mail gets a UID of
+	 * our own. */
 	if (message.once_key.len)
 		message.uid = 0;
 	struct error *err = mailbox_append(op, mover->config.store, &message, &result);
@@ -76,7 +77,8 @@ static struct error *take_contents(
 		uid_set_add(fetching->missed, messages->uid);
 		return NULL;
 	}
-	/* The old server's own words may have a time in them, and could then never be accepted. */
+	/* The difference uses our fixed text. The old server's text may include a time, so it would
+	 * change in each pass and could never be accepted. */
 	if (messages->fault) {
 		miss(op, fetching, messages->uid, messages->fault);
 		return NULL;

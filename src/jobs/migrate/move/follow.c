@@ -1,12 +1,14 @@
-/* After the switch: adds the messages above each folder's position. Once-keys cover the time
- * between a message and the stored position. */
+/* Fetches the mail that reaches the old server after the switch, by adding the messages above each
+ * folder's stored position. Idempotency keys prevent duplicates if a pass stops between adding a
+ * message and storing the position. */
 
 #include "base/digest.h"
 #include "base/keyed_hash.h"
 #include "jobs/migrate/move/private.h"
 
 struct following {
-	struct fetching fetching; /* first: `take` finds the rest by it */
+	/* Must be first, because add_messages() casts it to this struct. */
+	struct fetching fetching;
 	struct position *position;
 };
 
@@ -55,7 +57,7 @@ static struct error *add_messages(
 	return NULL;
 }
 
-/* Leaves `from` selected unless it is still virtual. */
+/* Advances the position if `from` is still only a view. Otherwise selects `from` again. */
 static struct error *pass_over_view(struct op *op, struct source *source,
 	const struct source_mailbox *from, struct position *position, bool *ret_is_view)
 {
@@ -86,9 +88,9 @@ static void add_unlisted(
 		uid_set_add_range(set, (uint32_t)first, range.last);
 }
 
-/* While the old server counts more than it lists, any UID that is still wanted may be a message.
- * Holding the position back instead would add the listed ones again after their once-keys expire.
- */
+/* While the old server counts more messages than it lists, any wanted UID that is not listed may be
+ * a message, and is recorded as missed. Holding the position back instead would add the listed
+ * messages again after their idempotency keys expire. */
 static void miss_unlisted(const struct position *position, uint32_t uidnext, const uint32_t *listed,
 	size_t count, struct uid_set *missed)
 {

@@ -1,5 +1,6 @@
-/* One pass over an account. A folder here is the copy of the old server's folder that has its
- * UIDVALIDITY, which is how a rename is recognised. */
+/* Makes one pass of a move, which copies the old server's account into the local one. A local
+ * folder is paired with the old server's folder that has the same UIDVALIDITY, which is how a
+ * rename is recognised. */
 
 #include <stdlib.h>
 
@@ -14,13 +15,13 @@
 
 struct pairing {
 	const struct source_mailbox *from;
-	const struct settled *unchanged; /* NULL: it must be compared */
-	bool is_doubtful;                /* it was renamed, or shares its UIDVALIDITY */
+	const struct settled *unchanged; /* NULL: the folder must be compared */
+	bool is_doubtful;                /* the folder was renamed, or shares its UIDVALIDITY */
 };
 
 struct tree {
 	struct mirrored_folder *folders;
-	struct pairing *pairings; /* one for each */
+	struct pairing *pairings; /* one for each folder */
 	size_t count;
 	uint64_t messages;
 };
@@ -112,7 +113,7 @@ static void pair_folders(struct tree *tree, struct mailbox_list *here, bool by_p
 			if (one->keeps_uids && ID_IS_NIL(folder->id) &&
 				(by_path ? is_same_path : !is_inbox)) {
 				folder->id = one->id;
-				one->keeps_uids = false; /* taken */
+				one->keeps_uids = false; /* marks the folder as paired */
 			}
 		}
 	}
@@ -148,7 +149,8 @@ static struct error *mirror_tree(struct op *op, struct mover *mover, struct tree
 	return folders_mirror(op, config->store, config->account, tree->folders, tree->count);
 }
 
-/* ACLs wait for the last pass, or others could read a copy whose rights have been revoked. */
+/* ACLs are applied only in the last pass. Otherwise other users could read the copy after their
+ * rights were revoked on the old server. */
 static struct error *mirror_details(
 	struct op *op, struct mover *mover, const struct source_mailbox *from, struct slice path)
 {
@@ -167,7 +169,7 @@ static struct error *mirror_details(
 		&mover->report);
 }
 
-/* `from` is selected, and had this status when it was. */
+/* The old server's folder must be selected. `status` is from the time of its selection. */
 static struct error *mirror_messages(struct op *op, struct mover *mover, struct tree *tree,
 	size_t index, struct source_status status, struct position *position)
 {
@@ -218,7 +220,8 @@ static struct error *read_messages(
 	return err;
 }
 
-/* Folders that share a UIDVALIDITY may agree in all four numbers, and swap their names. */
+/* Copies one folder, unless its status is unchanged. A doubtful folder is always compared, because
+ * folders that share a UIDVALIDITY may have equal status and swap their names. */
 static struct error *mirror_one(struct op *op, struct mover *mover, struct tree *tree, size_t index)
 {
 	const struct pairing *pairing = &tree->pairings[index];
@@ -232,7 +235,7 @@ static struct error *mirror_one(struct op *op, struct mover *mover, struct tree 
 	} else {
 		free(hash_map_remove(&mover->settled, from->raw));
 		struct error *err = open_folder(op, mover, from, &status);
-		/* The user has just renamed or deleted it, which the next pass sees. */
+		/* The user has just renamed or deleted the folder, which the next pass will see. */
 		if (err && err->kind == ERR_NOT_FOUND && !mover->is_last)
 			return NULL;
 		TRY(err);
@@ -303,7 +306,8 @@ struct error *mirror_pass(struct op *op, struct mover *mover)
 	mover->record.total = tree.messages;
 	if (!mover->is_last && !mover->is_dry)
 		TRY(record_store(op, mover));
-	/* Before the messages, so that each UIDL finds its own. */
+	/* The UIDLs are read before the messages are copied, so that each UIDL's message is here
+	 * when they are matched. */
 	TRY(fetch_uidls(op, mover, &uidls, &has_uidls));
 	for (size_t i = 0; i < tree.count; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);

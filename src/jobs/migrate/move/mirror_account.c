@@ -1,4 +1,5 @@
-/* Copies what belongs to the account as a whole. */
+/* Copies what belongs to the account as a whole: subscriptions, the account's METADATA and the
+ * quota. */
 
 #include "jobs/migrate/move/private.h"
 #include "mail/store/folders/namespaces.h"
@@ -29,7 +30,8 @@ static struct error *change_subscriptions(
 	return NULL;
 }
 
-/* The owner's name may lack the domain, and its dots may have passed for separators. */
+/* Maps a folder of the other users' namespace to its local path. The owner's name may lack the
+ * domain, and its dots may have been taken for separators. */
 static struct error *find_in_colleagues(
 	struct op *op, const struct mover *mover, struct slice below, struct slice *ret_path)
 {
@@ -104,7 +106,7 @@ static struct error *mirror_subscriptions(struct op *op, struct mover *mover)
 
 /* ---- The quota (RFC 9208) ---- */
 
-/* Of bytes or of messages. Of several quota roots the lowest limit applies. */
+/* A quota of bytes or of messages. With several quota roots, the lowest limit applies. */
 struct allowance {
 	uint64_t limit; /* 0: none */
 	uint64_t room;
@@ -198,7 +200,8 @@ struct error *mirror_account(struct op *op, struct mover *mover)
 	if (!user.password.len)
 		DIFFERS(op, mover,
 			"the user has no password here; set one, or see move.store_passwords");
-	/* An imported hash would have a scheme before it. */
+	/* An Argon2id hash without a prefix was made here, because an imported hash starts with its
+	 * scheme. */
 	if (slice_starts_with(user.address, SLICE("postmaster@")) &&
 		slice_starts_with(user.password, SLICE("$argon2id$")))
 		move_note(op, mover,

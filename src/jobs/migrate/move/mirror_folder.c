@@ -21,7 +21,7 @@ struct folder_mirror {
 	struct fetching fetching;
 	struct arena arena; /* outlasts the batches */
 	struct uid_set missed;
-	struct uid_set *lacking; /* result */
+	struct uid_set *lacking; /* result: the old server's UIDs that the copy lacks */
 	struct snapshot *here;
 	uint32_t *uids; /* of the old server, ascending */
 	size_t count;
@@ -98,8 +98,9 @@ static struct error *note_readable(
 	return NULL;
 }
 
-/* A message below UIDNEXT cannot be added. If one has become readable, the folder is copied again,
- * which no client has seen yet. Once is enough: the store may refuse the message again. */
+/* A missing message below UIDNEXT cannot be added. If such a message has become readable, the
+ * folder is copied again, which is safe because no client has seen the folder yet. This happens
+ * only once, because the store may refuse the message again. */
 static struct error *check_holes(
 	struct folder_mirror *m, const uint32_t *holes, size_t count, bool *ret_needs_new)
 {
@@ -211,7 +212,8 @@ static struct error *look_again(struct folder_mirror *m)
 	return NULL;
 }
 
-/* What the store refuses is found by verify(). */
+/* If the store refuses the change, only the system flags are set. verify() reports the remaining
+ * difference. */
 static struct error *change_flags(struct folder_mirror *m, const struct flag_group *group)
 {
 	const struct import_config *config = &m->fetching.mover->config;
@@ -279,7 +281,8 @@ static struct error *keep_numbers(struct folder_mirror *m)
 			SLICE_FMT
 			": it gets a new UIDVALIDITY, because its HIGHESTMODSEQ is too high",
 			SLICE_ARG(m->fetching.from->name));
-		/* Until the last pass, the UIDVALIDITY tells whose copy the folder is. */
+		/* Until the last pass, the folder keeps the old UIDVALIDITY, because that pairs it
+		 * with the old server's folder. */
 		if (!mover->is_last)
 			keeping.source.highest_modseq = 0;
 	}

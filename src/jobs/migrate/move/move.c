@@ -17,7 +17,7 @@
 #include "jobs/migrate/move/private.h"
 
 #define PASSES_MAX 5
-/* After a pass that has added so few messages, the last one is short. */
+/* Once a pass has added fewer messages than this, the last pass will be short. */
 #define QUIET_MESSAGES 200
 #define DIFFERENCES_MAX 10000
 #define LEASE_MARGIN_MS 250
@@ -88,7 +88,7 @@ static struct error *stop_at_differences(struct op *op, struct mover *mover)
 			: "the copy differs; correct that, or repeat the move with --accept");
 }
 
-/* Returns whether all will be shown. */
+/* Adds the lines to the report, and returns whether all of them will be shown. */
 static bool report_lines(struct op *op, struct mover *mover, struct slice lines,
 	enum import_count what, struct import_report *report)
 {
@@ -103,7 +103,7 @@ static bool report_lines(struct op *op, struct mover *mover, struct slice lines,
 	return mover->room >= address.len + ERROR_ROOM;
 }
 
-/* Puts the end of a run that has not switched into the record and the report. */
+/* Writes the outcome of a run that has not switched into the record and the report. */
 static void conclude(
 	struct op *op, struct mover *mover, const struct error *err, struct import_report *report)
 {
@@ -161,7 +161,7 @@ struct error *move_open_source(struct op *op, struct mover *mover)
 static struct error *create_user(struct op *op, struct mover *mover, struct slice address)
 {
 	struct user_info info;
-	/* It also finds a user in LDAP. */
+	/* user_get() also finds a user in LDAP. */
 	struct error *err = user_get(op, mover->config.accounts, address, &info);
 	if (err && err->kind == ERR_NOT_FOUND)
 		err = user_create(
@@ -182,15 +182,16 @@ static struct error *mark(struct op *op, struct mover *mover, struct slice addre
 	return residence_change(op, mover->config.accounts, &mover->user, LIVES_HERE, LIVES_AWAY);
 }
 
-/* The claim comes first: a move that holds the user after the second step can no longer store its
- * record, and so cannot switch. */
+/* The claim comes first. An earlier move that holds the user after residence_change() can then no
+ * longer store its record, and so cannot switch. */
 static struct error *take_over(struct op *op, struct mover *mover)
 {
 	TRY(account_claim(op, mover->config.store, mover->user.account));
 	return residence_change(op, mover->config.accounts, &mover->user, LIVES_AWAY, LIVES_AWAY);
 }
 
-/* The old server may go on to assign the UIDs that follow the copied ones. */
+/* Unmarking a user who was not moved renews the UIDVALIDITYs, because the old server may go on to
+ * assign the UIDs that follow the copied ones. */
 static struct error *unmark(struct op *op, struct mover *mover)
 {
 	const struct import_config *config = &mover->config;
@@ -302,8 +303,8 @@ static struct error *copy_only(struct op *op, struct mover *mover)
 	return mover->differences.len ? stop_at_differences(op, mover) : NULL;
 }
 
-/* For one user, `move show` has all differences. A domain's command accepts only those that a
- * command has shown. */
+/* Returns the differences that --accept tolerates. For one user, `move show` has all differences. A
+ * command for a domain accepts only differences that a command has shown. */
 static struct slice accepted_by(
 	const struct move_request *request, const struct move_record *record)
 {
@@ -389,7 +390,8 @@ static struct error *dry_run(struct op *op, struct mover *mover, struct move_req
 
 /* ---- After the switch ---- */
 
-/* An attempt that was under way during the switch defers its mail after the first release. */
+/* The queued mail is released twice, because a delivery attempt that was under way during the
+ * switch defers its mail after the first release. */
 static struct error *follow(
 	struct op *op, struct mover *mover, bool has_switched, struct import_report *report)
 {
@@ -405,7 +407,7 @@ static struct error *follow(
 		return op_wrap(op, err, "the user lives here, but later mail cannot be fetched");
 	if (has_switched)
 		return NULL;
-	/* What was accepted is tried again in each pass, but stops nothing. */
+	/* Each pass retries the accepted differences, but reports them only as notes. */
 	struct slice lines = buf_as_slice(&mover->differences), line;
 	strike_out(mover, mover->record.differences);
 	while (slice_split(&lines, '\n', &line) && line.len)
@@ -514,7 +516,8 @@ struct error *move_user(struct op *op, struct move_request *request, struct impo
 		.notes = buf_heap(),
 		.positions = buf_heap()};
 	const enum actor_kind kind = op->actor.kind;
-	/* Undo leaves the server's changes alone, and so does not take the copy apart. */
+	/* The server is the actor, because undo skips the server's changes and so cannot dismantle
+	 * the copy. */
 	op->actor.kind = ACTOR_SERVER;
 	arena_init(&mover.source.arena);
 	struct error *err = act(op, &mover, request, report);

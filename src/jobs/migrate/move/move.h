@@ -6,14 +6,14 @@
 #include "users/directory/moving/residence.h"
 #include "jobs/migrate/imap/import.h"
 
-/* Stored in tasks. */
+/* The values are stored in tasks. */
 enum move_action {
 	MOVE_MARK = 1,   /* the user lives on the old server; an unknown one is created */
 	MOVE_UNMARK = 2, /* the user lives here, with whatever has been copied */
 	MOVE_RUN = 3,    /* copies, and switches if nothing differs */
-	MOVE_ACCEPT = 4, /* the same, but tolerates the differences that the last run listed */
+	MOVE_ACCEPT = 4, /* like MOVE_RUN, but tolerates the differences that the last run listed */
 	MOVE_FOLLOW = 5, /* fetches what has reached the old server since the switch */
-	MOVE_FINISH = 6, /* does that for the last time */
+	MOVE_FINISH = 6, /* like MOVE_FOLLOW, for the last time */
 	/* From feature level 3 on. */
 	MOVE_DRY_RUN = 7, /* reads everything, and stores only the differences */
 	MOVE_COPY = 8,    /* copies, and does not switch */
@@ -22,14 +22,15 @@ enum move_action {
 /* A task's input. */
 struct move_order {
 	enum move_action action;
-	bool forces;           /* unmarking and finishing give up what is on the old server */
-	bool relays_by_smtp;   /* so the old server's MTA may still forward mail */
+	bool forces; /* unmarking and finishing give up what is on the old server */
+	/* Mail is relayed by SMTP, so the old server's MTA may still forward it. */
+	bool relays_by_smtp;
 	struct slice excluded; /* patterns of folders, each with its LF */
 };
 
 struct slice move_order_encode(struct arena *arena, const struct move_order *order);
 
-/* An empty input means MOVE_FOLLOW. The order borrows from it. */
+/* An empty input means MOVE_FOLLOW. The result borrows from `input`. */
 struct move_order move_order_decode(struct slice input);
 
 struct move_request {
@@ -43,7 +44,8 @@ struct move_request {
 	bool has_stopped_at_differences; /* the error only says that the copy differs */
 };
 
-/* Counts IMPORT_ADDED and IMPORT_BYTES, and tells the differences that have stopped the move. */
+/* Applies the action to one user. It counts IMPORT_ADDED and IMPORT_BYTES, and reports the
+ * differences that have stopped the move. */
 MUST_CHECK struct error *move_user(
 	struct op *op, struct move_request *request, struct import_report *report);
 
@@ -52,12 +54,12 @@ struct move_record {
 	bool is_running;
 	uint64_t total;           /* messages on the old server */
 	uint64_t switched_us;     /* set just before the switch */
-	uint64_t locked_out_ms;   /* from the hold until then */
+	uint64_t locked_out_ms;   /* the time from the hold to the switch */
 	struct slice error;       /* of the last run */
 	struct slice differences; /* lines, each with its LF */
-	struct slice positions;   /* follow.c */
+	struct slice positions;   /* how far each folder has been fetched; see follow.c */
 	struct slice excluded;    /* as in the order */
-	struct slice notes;       /* lines about what is no difference */
+	struct slice notes;       /* lines of information that are not differences */
 	bool was_cut_short;       /* the command had no room to show all differences */
 	struct blob_id version;   /* nil: there has been no move */
 };
