@@ -7,16 +7,16 @@
 
 /* A folder of the old server, and the first UID that has not been fetched from it. */
 struct position {
-	struct slice raw; /* its name there */
+	struct slice raw; /* the folder's name on the old server */
 	uint32_t uidvalidity, next_uid;
-	struct uid_set missed;     /* below `next_uid`, to be tried again */
-	struct mailbox_id mailbox; /* nil: none yet, or the folder is virtual */
+	struct uid_set missed;     /* UIDs below `next_uid` that must be tried again */
+	struct mailbox_id mailbox; /* nil: there is no local folder yet, or the folder is a view */
 };
 
-/* A folder as the last pass that found no difference in it saw it. */
+/* A folder's status in the latest pass that found no difference in the folder. */
 struct settled {
 	struct source_status status;
-	struct mailbox_id mailbox; /* nil: it is virtual */
+	struct mailbox_id mailbox; /* nil: the folder is a view */
 };
 
 struct mover {
@@ -25,20 +25,20 @@ struct mover {
 	struct move_record record;
 	struct import_request login; /* as the master user */
 	struct source source;
-	struct import_report report; /* its lines become differences */
+	struct import_report report; /* its findings become differences */
 	struct hash_map rebuilt;     /* names of folders that have been copied again */
 	struct hash_map settled;     /* by raw name; heap */
 	bool is_dry;                 /* nothing but the record is stored */
-	/* Also look now for what otherwise only the last pass finds. */
+	/* Makes every pass check for the differences that otherwise only the last pass finds. */
 	bool looks_ahead;
 	size_t room; /* as in the request */
 	bool has_stopped_at_differences;
 
 	/* The state of the current pass. */
 	bool is_last;
-	struct buf differences; /* as in the record, each once */
-	struct hash_map listed; /* those lines */
-	bool has_unlisted;      /* there are too many */
+	struct buf differences; /* lines as in the record, without duplicates */
+	struct hash_map listed; /* the lines of `differences`, as a set */
+	bool has_unlisted;      /* there are more differences than can be listed */
 	struct buf positions;
 	struct buf notes;
 };
@@ -50,7 +50,8 @@ static inline bool is_refusal(const struct error *err)
 	return err && (err->kind == ERR_INVALID || err->kind == ERR_LIMIT);
 }
 
-/* ERR_NOT_FOUND is the old server's NO, after which the caller looks at what has arrived. */
+/* Ignores ERR_NOT_FOUND, which is the old server's NO. The caller then checks which responses have
+ * arrived. */
 static inline struct error *unless_declined(struct error *err)
 {
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
@@ -61,7 +62,7 @@ static inline struct error *unless_declined(struct error *err)
 /* Connects, and notes whether the old server answers. */
 MUST_CHECK struct error *move_open_source(struct op *op, struct mover *mover);
 
-/* Tells of something that does not stop the move. */
+/* Adds a note to the report. A note does not stop the move. */
 void move_note(struct op *op, struct mover *mover, const char *format, ...) PRINTF_LIKE(3, 4);
 
 /* ---- record.c ---- */
@@ -78,13 +79,13 @@ MUST_CHECK struct error *positions_decode(
 
 struct fetching {
 	struct mover *mover;
-	const struct source_mailbox *from; /* selected */
+	const struct source_mailbox *from; /* the selected mailbox */
 	struct mailbox_id to;
-	/* Gets at most APPEND_BATCH_MAX, in the order of their UIDs. */
+	/* Receives at most APPEND_BATCH_MAX messages at a time, in UID order. */
 	struct error *(*take)(struct op *op, struct fetching *fetching,
 		struct append_request *messages, size_t count);
 	struct uid_set *missed; /* not in the operation's arena */
-	bool has_found;         /* for `take` */
+	bool has_found;         /* a result that `take` may set */
 };
 
 /* As source_uids. A shortfall becomes a difference. */
@@ -99,11 +100,13 @@ MUST_CHECK struct error *fetch_messages(
 MUST_CHECK struct error *fetch_append(
 	struct op *op, struct fetching *fetching, struct append_request message);
 
-/* The difference that a folder is not copied. `why` NULL: it cannot be opened. */
+/* Records as a difference that a folder is not copied. A NULL `why` means that the folder cannot be
+ * opened. */
 void fetch_miss_folder(
 	struct op *op, struct mover *mover, const struct source_mailbox *from, const char *why);
 
-/* The flags and valid keywords among these names. Others but \Recent become differences. */
+/* Returns the flags and valid keywords among `names`. Any other name except \Recent becomes a
+ * difference. */
 struct flag_change fetch_flags(struct op *op, struct arena *arena, const struct fetching *fetching,
 	const struct slice *names, size_t count);
 
@@ -115,20 +118,22 @@ MUST_CHECK struct error *mirror_pass(struct op *op, struct mover *mover);
 
 enum mirror_outcome { MIRROR_DONE, MIRROR_NEEDS_NEW_FOLDER };
 
-/* `from` is selected. `is_doubtful`: `to` may be the copy of another folder. *ret_missed, in the
- * operation's arena, has the UIDs that the copy lacks. */
+/* Copies one folder. `from` must be selected. `is_doubtful` means that `to` may be the copy of
+ * another folder. *ret_missed, in the operation's arena, has the UIDs that the copy lacks. */
 MUST_CHECK struct error *mirror_folder(struct op *op, struct mover *mover,
 	const struct source_mailbox *from, struct mailbox_id to, bool is_doubtful,
 	enum mirror_outcome *ret_outcome, struct uid_set *ret_missed);
 
-/* Subscriptions, METADATA, the quota and the password. */
+/* Copies the subscriptions, the account's METADATA and the quota, and checks that the user has a
+ * password. */
 MUST_CHECK struct error *mirror_account(struct op *op, struct mover *mover);
 
-/* What the user will call a folder of another user; empty: it has no name here. */
+/* Finds the local path of a shared folder or another user's folder. *ret_path is empty if there is
+ * none. */
 MUST_CHECK struct error *find_foreign_path(struct op *op, const struct mover *mover,
 	const struct source_mailbox *from, struct slice *ret_path);
 
-/* `folders`: the paths that the account has after the pass. */
+/* Copies the Sieve scripts. `folders` has the paths that the account has after the pass. */
 MUST_CHECK struct error *mirror_scripts(
 	struct op *op, struct mover *mover, const struct slice *folders, size_t folder_count);
 
