@@ -5,7 +5,8 @@
 
 #include "storage/blob/blob.h"
 
-/* In the data directory: what the copier remembers about the target. */
+/* The directory, inside the data directory, in which the copier keeps its state about the
+ * target. */
 #define COPY_FOLDER "copy"
 
 struct copy_end {
@@ -16,8 +17,10 @@ struct copy_end {
 enum copy_step {
 	COPY_DESCRIBE, /* returns the change log's id and round, and the store's needs as lines */
 	COPY_BEGIN,    /* begins the change log */
-	COPY_SCAN,     /* returns the page at `position`; an empty one is the start, and the end */
-	COPY_CHANGES,  /* `position` confirms the previous page; none is returned without changes */
+	COPY_SCAN, /* returns the page at `position`, which is empty at the start and at the end */
+	/* Returns a page of changes. The request's `position` confirms the previous page, and the
+	 * reply's is empty if there are no changes. */
+	COPY_CHANGES,
 	COPY_COUNT,    /* as COPY_SCAN, but it only counts */
 	COPY_CONTENT,  /* returns a page with the content whose id is `position` */
 	COPY_IDENTIFY, /* returns the installation's id */
@@ -34,7 +37,7 @@ struct copy_message {
 	 * is deleted; one of the blob table stands for removed content. */
 	struct slice page;
 	uint8_t is_full;     /* more changes were waiting */
-	uint64_t partitions; /* that a scan has begun; content counts as one */
+	uint64_t partitions; /* how many a scan has begun; a blob counts as one partition */
 };
 
 extern const struct row_type copy_message_row;
@@ -42,21 +45,21 @@ extern const struct row_type copy_message_row;
 MUST_CHECK struct error *copy_source_answer(
 	struct op *op, const struct copy_end *source, struct copy_message *inout_message);
 
-/* Verifying writes only what differs, and reads that again. */
+/* Verifying writes only the rows that differ, and then reads those rows back. */
 enum copy_mode {
 	COPY_WRITES = 1,
 	COPY_VERIFIES = 2,
-	COPY_SKIPS_SCHEDULE = 4, /* of the queue, which the caller rebuilds */
+	COPY_SKIPS_SCHEDULE = 4, /* skips the queue's schedule, which the caller rebuilds */
 };
 
 struct copy_counts {
 	uint64_t rows, contents;
 };
 
-/* It can be repeated. */
+/* Applies a page to the target. The call is idempotent. */
 MUST_CHECK struct error *copy_target_apply(struct op *op, const struct copy_end *target,
 	struct slice page, unsigned mode, struct copy_counts *inout_counts);
 
-/* Do its rows describe the nodes and the store itself, so that they are neither copied nor
- * replaced? The released content stores are copied nevertheless. */
+/* Returns true if the table describes the nodes or the store itself, so that its rows are neither
+ * copied nor replaced. The rows about released content stores are copied nevertheless. */
 bool copy_leaves_table(const struct table *table);

@@ -17,7 +17,8 @@
 #include "storage/copies/content_proof.h"
 #include "storage/schema/account.h"
 
-/* How long an outage is waited out. It is short while a stopped server waits for the result. */
+/* How long a copy retries during an outage. The time is shorter while a stopped server waits for
+ * the result. */
 #define PATIENCE_NS (300 * NS_PER_S)
 #define PAUSE_PATIENCE_NS (20 * NS_PER_S)
 #define FOLLOW_EVERY_NS (10 * NS_PER_S)
@@ -53,7 +54,7 @@ static void set_position(struct buf *position, struct slice value)
 	buf_append(position, value);
 }
 
-/* After an error, a step has advanced nothing. */
+/* A step that fails has advanced nothing, so it can be retried. */
 typedef struct error *(*run_step)(struct op *op, struct run *run);
 
 static struct error *patiently(struct op *op, struct run *run, run_step step)
@@ -75,7 +76,8 @@ static struct error *patiently(struct op *op, struct run *run, run_step step)
 
 /* ---- Beginning ---- */
 
-/* The target's settings must read all that the source's do. */
+/* Asks for the source's needs, and checks that the target's settings can read everything that the
+ * source's settings can. */
 static struct error *describe_source(struct op *op, struct run *run, struct copy_message *ret_reply)
 {
 	struct copy *copy = run->copy;
@@ -108,7 +110,8 @@ static struct error *describe_source(struct op *op, struct run *run, struct copy
 	return NULL;
 }
 
-/* `rows` has the ids of the installation: the source, or the target once it is filled. */
+/* Checks that a shared bucket has this installation's marker. `rows` is the store with the
+ * installation's ids: the source, or the target once it is filled. */
 static struct error *require_old_bucket(struct op *op, struct run *run, struct engine *rows)
 {
 	bool has_marker;
@@ -124,7 +127,8 @@ static struct error *require_old_bucket(struct op *op, struct run *run, struct e
 					   "server's; check s3.endpoint");
 }
 
-/* The copy erases the target, so it may have no more than `init` makes: one user, and no mail. */
+/* The copy erases the target, so the target may hold only what `init` creates: one user, and no
+ * mail. */
 static struct error *require_unused(
 	struct op *op, struct copy *copy, struct discarded_notices *inout_notices)
 {
@@ -195,7 +199,8 @@ static struct error *has_same_content_store(struct op *op, struct run *run, bool
 		       : NULL;
 }
 
-/* A rehearsal, or the target of an earlier attempt, has another id or none. */
+/* Sets was_switched if an earlier run has completed the switch to this target. The target of a
+ * rehearsal or of an earlier attempt has another id, or none. */
 static struct error *find_finished_switch(struct op *op, struct copy *copy)
 {
 	struct store_state target;
@@ -253,7 +258,8 @@ static struct error *read_from_source(
 	return NULL;
 }
 
-/* Content is logged after its rows, so the target may lack it although nothing is amiss. */
+/* The change log lists content after its rows, so the target may lack a blob although nothing is
+ * wrong. */
 static struct error *copy_from_source(struct op *op, void *context, struct blob_id id)
 {
 	struct run *run = context;
@@ -261,7 +267,7 @@ static struct error *copy_from_source(struct op *op, void *context, struct blob_
 	struct slice bytes = SLICE_NONE;
 	bool was_written;
 	if (blob_is_inline(id)) {
-		/* It is a row, which has been verified as such. */
+		/* Inline content is part of a row, which the copy has already verified. */
 		TRY(blob_read(copy->stored, op, id, 0, UINT64_MAX, &bytes));
 	} else {
 		TRY(read_from_source(op, run, id, &bytes));
@@ -330,7 +336,8 @@ static struct error *copy_page(struct op *op, struct run *run, enum copy_step st
 		!scans        ? &copy->changed
 		: mark.passes ? &copy->verified
 			      : &copy->written));
-	/* The proof of everything is still to come for earlier changes. */
+	/* The full proof covers earlier changes, so only changes after the two passes are proved
+	 * here. */
 	if (!scans && mark.passes == PASSES)
 		TRY(prove_changes(op, run, message.page));
 
@@ -395,8 +402,9 @@ static struct error *check_start(struct op *op, struct run *run)
 	return run->copy->host->check_start(op, run->copy);
 }
 
-/* The source may serve again, and then sends this queue, writes this backup, and needs a shared
- * bucket's content. A source without a record does not say where its content is. */
+/* Keeps an imported store from sending the queue, writing the backup or removing a shared bucket's
+ * content, because the source may serve again. A source without a record of its needs does not say
+ * where its content is. */
 static struct error *keep_import_quiet(struct op *op, struct run *run)
 {
 	struct copy *copy = run->copy;
@@ -408,7 +416,8 @@ static struct error *keep_import_quiet(struct op *op, struct run *run)
 
 /* ---- Stages ---- */
 
-/* A running server may never be idle, so a page that is not full counts as the end there. */
+/* Applies changes until the copy has caught up. A running server may never be idle, so a page that
+ * is not full then counts as the end. */
 static struct error *follow(struct op *op, struct run *run, uint64_t limit_ns)
 {
 	const uint64_t begun_ns = clock_monotonic_ns();
@@ -513,13 +522,14 @@ static struct error *run_stages(struct op *op, struct run *run)
 		TRY(run_stage(op, run, run->mark.passes ? "Verifying." : "Copying.",
 			count_source_page, scan_page, &run->position));
 	TRY(patiently(op, run, check_start));
-	/* Otherwise, content that was removed since the last run would be named as missing. */
+	/* Catch up before the proof, or it would report content that was removed since the last run
+	 * as missing. */
 	if (copy->is_logged)
 		copy->host->announce(copy, "Catching up.");
 	TRY(catch_up(op, run));
 	TRY(run_stage(op, run, "Reading with the new settings.", count_proof_page, prove_page,
 		&run->cursor));
-	/* The second round takes what has changed during the first, and confirms that. */
+	/* The second round applies and confirms the changes that were made during the first. */
 	TRY(catch_up(op, run));
 	TRY(catch_up(op, run));
 

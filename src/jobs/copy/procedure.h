@@ -19,7 +19,7 @@ struct copy_host {
 	/* Sends a request to the running source. */
 	struct error *(*ask_server)(
 		struct op *op, struct copy *copy, struct copy_message *inout_message);
-	/* Stops it, and opens its store as `source`. */
+	/* Stops the running source, and opens its store as `source`. */
 	struct error *(*stop_server)(struct op *op, struct copy *copy);
 	/* Marks the target as incomplete, and removes its rows. */
 	struct error *(*empty_target)(struct op *op, struct copy *copy);
@@ -30,11 +30,11 @@ struct copy_host {
 
 	void (*announce)(struct copy *copy, const char *stage);
 	void (*report)(void *copy, const char *text);
-	/* NULL: nobody watches, so nothing is counted beforehand. */
+	/* NULL if no progress is shown. The items are then not counted beforehand. */
 	void (*show_progress)(struct copy *copy, const char *text);
 };
 
-/* All of it is borrowed. */
+/* The arguments and results of a copy. All members are borrowed. */
 struct copy {
 	const struct copy_host *host;
 	enum copy_goal goal;
@@ -42,14 +42,14 @@ struct copy {
 	struct store_freeze freeze;
 
 	struct copy_end source;         /* without an engine, the server is asked */
-	struct blob_store *source_keys; /* decrypts what the old settings do */
+	struct blob_store *source_keys; /* decrypts with the keys of the old settings */
 
 	struct copy_end target;
 	struct mail_store *mails;    /* the target as a server would read it */
-	struct blob_store *stored;   /* its content, below compression and encryption */
-	struct blob_owner *owner;    /* of its bucket; may be NULL */
-	struct store_needs provided; /* by its settings; the first is the content store */
-	bool has_lost_commits;       /* after a failover */
+	struct blob_store *stored;   /* the target's content, below compression and encryption */
+	struct blob_owner *owner;    /* of the target's bucket; may be NULL */
+	struct store_needs provided; /* by the target's settings; the content store is first */
+	bool has_lost_commits; /* a failover may have lost commits, so the copy begins again */
 
 	/* Results, also after an error. */
 	bool has_record;       /* the source has recorded its needs */
@@ -61,5 +61,5 @@ struct copy {
 	uint64_t lost; /* content that the old store lacks or has damaged */
 };
 
-/* If it is interrupted, a repetition continues or begins again. */
+/* Runs the copy. After an interruption, another call continues the copy or begins it again. */
 MUST_CHECK struct error *copy_run(struct op *op, struct copy *copy);

@@ -15,8 +15,8 @@ static bool is_postgresql(const struct engine *engine)
 	return strcmp(engine->ops->name, "postgresql") == 0;
 }
 
-/* The commands that open, back up and revive a frozen store write to these tables. No mail is in
- * them. */
+/* Makes PostgreSQL refuse writes, except to the tables that the commands which open, back up and
+ * revive a frozen store need. Those tables hold no mail. */
 static struct error *fence(struct op *op, struct engine *engine)
 {
 	size_t count, open_count = 0;

@@ -30,8 +30,8 @@ ROW(copy_message_row, copy_message,
 
 struct scan_position {
 	uint8_t table_id;
-	struct slice partition; /* the last that was begun */
-	struct slice next_key;  /* within it; empty: it is finished */
+	struct slice partition; /* the last partition that was begun */
+	struct slice next_key;  /* within that partition; empty if the partition is finished */
 };
 
 /* clang-format off */
@@ -58,7 +58,7 @@ bool copy_leaves_table(const struct table *table)
 static bool is_copied(const struct page *page, const struct table *table)
 {
 	if (table == &restore_mark_table)
-		return true; /* in part: see add_row() */
+		return true; /* add_row() copies only a part of this table */
 	return table && !copy_leaves_table(table) && (table != &blob_table || page->content);
 }
 
@@ -102,8 +102,8 @@ static struct error *add_content(struct op *op, struct page *page, struct slice 
 	if (err && err->kind != ERR_CORRUPT)
 		return err;
 
-	/* The source cannot serve damaged content either, so that does not stop the copy. The
-	 * proof names it. */
+	/* The source cannot serve damaged content either, so damage does not stop the copy. The
+	 * proof reports the damage. */
 	if (err)
 		backup_record_put(&page->out, RECORD_PROBLEM,
 			&(struct backup_problem){slice_from_cstr(error_chain(&op->arena, err))});
@@ -113,8 +113,8 @@ static struct error *add_content(struct op *op, struct page *page, struct slice 
 	return NULL;
 }
 
-/* Adds some rows from at->next_key on. A CAS partition is read at once, so that it is one moment.
- */
+/* Adds some rows from at->next_key on. A CAS partition is read in one scan, so that its rows are
+ * consistent. */
 static struct error *add_partition(
 	struct op *op, struct page *page, const struct table *table, struct scan_position *at)
 {

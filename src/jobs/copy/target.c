@@ -71,8 +71,8 @@ static struct error *name_data_centre(struct op *op, struct slice name, struct m
 	return NULL;
 }
 
-/* The feature gate lists the target's own nodes. Cassandra has fewer shards of dirty markers, so
- * each account gets a new marker there instead. */
+/* The feature gate is not copied, because it lists the target's own nodes. Dirty markers are not
+ * copied to Cassandra, which has fewer shards of them, so each account gets a new marker there. */
 static bool is_left_out(struct op *op, const struct engine *engine, const struct mutation *row)
 {
 	if (row->table == &task_table)
@@ -174,7 +174,8 @@ static struct error *plan_cas(
 	return NULL;
 }
 
-/* The trimmed log rows of a busy account would otherwise leave a tombstone each. */
+/* Deletes trimmed log rows as a range. Otherwise each such row of a busy account would leave a
+ * tombstone. */
 static void clear_trimmed_log(struct op *op, const struct mutations *wanted, struct cas *cas)
 {
 	for (size_t i = 1; cas->table == &account_table && cas->expected.ptr && i < wanted->count;
@@ -199,7 +200,7 @@ static struct error *apply_partition(struct op *op, void *context, size_t index)
 
 	clear_trimmed_log(op, wanted, &cas);
 	struct error *err = engine_cas(page->engine, op, &cas, &current);
-	/* A conflict is an earlier, uncertain attempt that has arrived late. */
+	/* A conflict means that an earlier, uncertain attempt has been applied late. */
 	if (err)
 		return err->kind == ERR_CONFLICT ? error_reclassify(err, ERR_UNAVAILABLE) : err;
 	if (!(page->mode & COPY_VERIFIES))
@@ -211,7 +212,7 @@ static struct error *apply_partition(struct op *op, void *context, size_t index)
 
 /* ---- Plain rows ---- */
 
-/* A page may have several states of one row, of which the highest version stays. */
+/* A page may have several versions of one row, and the highest version wins. */
 static bool is_applied(const struct mutation *row, const struct engine_read *read)
 {
 	if (!read->found)

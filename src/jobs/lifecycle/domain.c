@@ -47,7 +47,7 @@ static struct error *remove_reports(struct op *op, const struct domain_lifecycle
 	return rows_clear(life->engine, op, &sender_report_table, life->name);
 }
 
-/* The legal hold is in the same partition, and stays. */
+/* The legal hold is in the same partition as the expiry rules, and is kept. */
 static struct error *remove_expiry_rules(struct op *op, const struct domain_lifecycle *life)
 {
 	return expiry_rules_remove(op, life->engine, life->name, SLICE_NONE);
@@ -73,8 +73,8 @@ static struct error *remove_relayed_names(struct op *op, const struct domain_lif
 	return residence_forget_relayed(op, life->accounts, life->name);
 }
 
-/* One row for each table that tables.c gives to domains. The tokens go first, so that the domain's
- * administrators add nothing behind the other steps. */
+/* This list has one entry for each table that tables.c assigns to domains. The tokens are revoked
+ * first, so that the domain's administrators cannot add anything after the other steps. */
 static const struct {
 	const struct table *table;
 	struct error *(*clear)(struct op *op, const struct domain_lifecycle *life);

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Removes a domain with all that it owns. After an error, repeat the call. Any thread. */
+/* Removes a domain with all that it owns. After an error, repeat the call. Thread-safe. */
 
 #include "storage/schema/table.h"
 #include "users/directory/account.h"
@@ -14,11 +14,13 @@ struct domain_lifecycle {
 	struct dkim_signer *signer;
 	struct rule_lists *rule_lists;
 	struct admin_tokens *admin_tokens;
-	/* Gets the links with its tenant that a removal ends. NULL: the whole tenant goes. */
+	/* Receives the links between the domain and its tenant that the removal ends. NULL if the
+	 * whole tenant is being removed. */
 	struct ended_links *links;
 };
 
-/* ERR_INVALID while it has users or aliases. A legal hold on the name stays. */
+/* Fails with ERR_INVALID while the domain has users or aliases. A legal hold on the domain's name
+ * is kept. */
 MUST_CHECK struct error *lifecycle_remove_domain(
 	struct op *op, const struct domain_lifecycle *life);
 

@@ -15,7 +15,8 @@ struct remains {
 	bool is_removed, has_subscriptions;
 };
 
-/* INBOX goes only with its user, and the row of a deleted folder only after its messages. */
+/* An account without folders was removed and has no messages, because INBOX is deleted only with
+ * its user, and a deleted folder's row only after its messages. */
 static struct error *read_remains(struct op *op, const struct head *head, void *context)
 {
 	*(struct remains *)context = (struct remains){
@@ -61,7 +62,8 @@ struct error *erase_account(struct op *op, struct mail_store *store, struct sear
 	if (!remains.is_removed)
 		return dead_threads_remove(
 			op, store, account, erased_up_to, &ret_erasure->other_rows);
-	/* Earlier releases left them, and they are folder names. */
+	/* Earlier releases left the subscriptions of a removed account, which reveal folder
+	 * names. */
 	if (remains.has_subscriptions)
 		return mail_store_empty_account(op, store, account);
 	return has_journal

@@ -10,7 +10,7 @@
 #include "storage/engine/rows.h"
 #include "storage/schema/former_rights.h"
 
-/* The clock of the node that has created a folder may be behind that of the grant. */
+/* The node that created a folder may have a slower clock than the node that recorded the grant. */
 #define CLOCK_TOLERANCE_US (60 * US_PER_S)
 
 static struct error *read_rows(struct op *op, const struct lifecycle *life,
@@ -220,7 +220,7 @@ struct error *earlier_share_record(struct op *op, const struct lifecycle *life,
 		rows_version_above(found ? old.version : 0));
 }
 
-/* Sets the rights of those shares that are the row's colleague's. */
+/* Sets `rights` for the shares of the colleague whom the row names. */
 static struct error *apply_row(
 	struct op *op, const struct engine_row *row, const struct ways *shares, unsigned *rights)
 {
@@ -247,7 +247,8 @@ static struct error *apply_row(
 		rights[i] = had ? *had : inherited;
 		if (had && *had & RIGHT_WHOLE_ACCOUNT && slice_equal(share->within, SLICE("INBOX")))
 			inherited = *had & ~RIGHT_SEND_AS;
-		/* An entry without the mark was changed after the hand-over, and gains nothing. */
+		/* An entry without RIGHT_UNTIL_RETURN was changed after the hand-over, and must
+		 * gain no rights. */
 		if (!(share->entry.rights & RIGHT_UNTIL_RETURN))
 			rights[i] &= share->entry.rights;
 	}

@@ -66,7 +66,8 @@ struct error *lifecycle_set_enabled(
 	struct op *op, const struct lifecycle *life, bool enabled, uint64_t *ret_recipients)
 {
 	*ret_recipients = 0;
-	/* This goes first, so that a repetition still finds a leaver. */
+	/* The leaving is undone before the user is enabled, so that a repeated request still finds
+	 * a leaver. */
 	if (enabled && life->user.has_left)
 		TRY(lifecycle_undo_leaving(op, life));
 	TRY(user_set_enabled_by(
@@ -120,7 +121,7 @@ static struct error *clear_account(
 {
 	const struct account_id account = life->user.account;
 	struct engine *engine = mail_store_engine(life->store);
-	/* What is too damaged to be listed goes with its partition. */
+	/* Items that are too damaged to be listed are deleted with their partition below. */
 	struct error *err = ways_end(op, life, ON_REMOVAL, 0, &(struct procedure){0});
 	if (err && err->kind != ERR_CORRUPT)
 		return err;
@@ -170,11 +171,12 @@ struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
 	struct error *err = account_status_get(op, life->store, user->account, &facts);
 	if (!err)
 		TRY(user_must_be_sole_name(op, life->accounts, user->address, user->account));
-	/* A repetition keeps the record, because the domain may have changed hands since. */
+	/* A repeated removal keeps the first record, because the domain may have changed its owner
+	 * since. */
 	if (!user->is_leaving)
 		TRY(removed_user_record(op, life));
-	/* The user is shut out first, also if the account cannot be read: what a session still made
-	 * would have no owner. */
+	/* The user is locked out first, even if the account cannot be read, because anything that a
+	 * session still created would have no owner. */
 	TRY(user_leave(op, life->accounts, user->address, user->account));
 	TRY(lifecycle_end_sessions(op, life->store, user->account));
 	if (!err || err->kind == ERR_NOT_FOUND)

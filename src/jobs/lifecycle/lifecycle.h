@@ -1,11 +1,11 @@
 #pragma once
 
-/* What happens to a user between creation and erasure. After an error, repeat the call. Any thread.
- */
+/* Disables, locks down, replaces and removes users. After an error, repeat the call.
+ * Thread-safe. */
 
 #include "users/directory/account.h"
 
-/* One user, and all that hangs on a user. Everything is borrowed. */
+/* One user, and the services that hold the user's data. All members are borrowed. */
 struct lifecycle {
 	struct user_info user;
 	struct accounts *accounts;
@@ -13,31 +13,36 @@ struct lifecycle {
 	struct queue *queue; /* may be NULL */
 	struct rule_lists *rule_lists;
 	struct admin_tokens *admin_tokens;
-	/* A set, as in domain_set.h. Not empty: results name no alias or account of another domain.
-	 */
+	/* The domains that the caller is restricted to, as in domain_set.h. If the set is not
+	 * empty, results name no alias or account of another domain. */
 	struct slice caller_domains;
 	bool keeps_references; /* a removal leaves aliases and forwards that name the address */
 };
 
-/* Here when it returns, unless a command takes too long, and on other nodes at their next poll.
- * ERR_UNCERTAIN: other nodes may not have been told. */
+/* Closes the account's sessions. This node's sessions are closed on return, unless a command takes
+ * too long. Other nodes close theirs at their next poll. ERR_UNCERTAIN means that other nodes may
+ * not have been notified. */
 MUST_CHECK struct error *lifecycle_end_sessions(
 	struct op *op, struct mail_store *store, struct account_id account);
 
-/* The same for a user whose address or tenant has changed, and for the user's delegates. */
+/* Closes the sessions of a user whose address or tenant has changed, and of the user's
+ * delegates. */
 MUST_CHECK struct error *lifecycle_end_shared_sessions(struct op *op, const struct lifecycle *life);
 
-/* *ret_recipients: those of the user's queued mail that were held or released. */
+/* Enables or disables the user. *ret_recipients counts the recipients of queued mail that were
+ * released or held. */
 MUST_CHECK struct error *lifecycle_set_enabled(
 	struct op *op, const struct lifecycle *life, bool enabled, uint64_t *ret_recipients);
 
-/* The groups and colleagues' forwards that skip a leaver, and resume when the user is enabled. */
+/* Lists the groups and colleagues' forwards that skip a leaver, and that resume when the user is
+ * enabled. */
 MUST_CHECK struct error *lifecycle_find_skipping(struct op *op, const struct lifecycle *life,
 	struct slice **ret_addresses, size_t *ret_count);
 
 struct queued_mail;
 
-/* *ret_mail is the queue as it was; the scheduled mail has been held since. */
+/* Removes the user. *ret_mail counts the user's queued mail as it was before the removal held the
+ * scheduled mail. */
 MUST_CHECK struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
 	struct user_references *ret_removed, struct queued_mail *ret_mail);
 
@@ -64,14 +69,15 @@ struct procedure {
 struct leaving {
 	struct slice forward_to; /* may be empty */
 	bool refuses_mail;
-	struct slice colleague, access; /* who gets the mailbox, if anyone, and at which level */
+	/* The user who gets the mailbox, if any, and the access level. */
+	struct slice colleague, access;
 };
 
 MUST_CHECK struct error *lifecycle_leave(struct op *op, const struct lifecycle *life,
 	const struct leaving *leaving, struct procedure *procedure);
 
-/* The users and groups that have access to a leaver's folders, by whether a return ends that. A
- * colleague who gets an earlier share back is in both lists. */
+/* The users and groups that have access to a leaver's folders, divided by whether the leaver's
+ * return ends their access. A colleague who gets an earlier share back is in both lists. */
 struct leavers_shares {
 	struct slice *ending, *staying;
 	size_t ending_count, staying_count;
@@ -83,6 +89,7 @@ MUST_CHECK struct error *lifecycle_find_leavers_shares(
 /* Ends the share, and the forward or refusal, that leaving has set. */
 MUST_CHECK struct error *lifecycle_undo_leaving(struct op *op, const struct lifecycle *life);
 
-/* After a stolen password. A step that fails does not keep the others from being taken. */
+/* Locks an account down after its password was stolen. A step that fails does not prevent the other
+ * steps. */
 MUST_CHECK struct error *lifecycle_lock_down(struct op *op, const struct lifecycle *life,
 	bool keeps_shares, struct procedure *procedure);

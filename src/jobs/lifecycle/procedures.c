@@ -1,5 +1,7 @@
-/* The procedures for a leaver and for a stolen password. All checks come before the first change.
- */
+/* Runs the procedures for a leaver and for a stolen password. Each step adds a sentence to the
+ * report, and changes nothing in a preview. Both procedures first disable the login, and then end
+ * the user's other access through ways_end(). For a leaver, all checks come before the first
+ * change. A lockdown continues after a step fails, and returns the first error. */
 
 #include "jobs/lifecycle/former_rights.h"
 #include "jobs/lifecycle/queued.h"
@@ -34,8 +36,8 @@ static struct error *disable(
 	procedure_describe(op, procedure, "Disable the login, and close all sessions.");
 	if (procedure->is_preview)
 		return NULL;
-	/* The queue is slow to read, so the procedures turn to it only after they have ended all
-	 * access. */
+	/* The queue is slow to read, so the procedures handle queued mail only after they have
+	 * ended all access. */
 	TRY(user_set_enabled_by(
 		op, life->accounts, life->user.address, false, !life->caller_domains.len));
 	return lifecycle_end_sessions(op, life->store, life->user.account);
@@ -68,7 +70,7 @@ static struct error *unfinished(struct op *op, const struct procedure *procedure
 
 /* ---- A leaver ---- */
 
-/* Scripts and rights on the old server are out of reach. */
+/* The procedure cannot change scripts and rights on the old server. */
 static struct error *check_lives_here(
 	struct op *op, struct accounts *accounts, struct slice address)
 {
@@ -178,7 +180,8 @@ static struct error *hand_over(struct op *op, const struct lifecycle *life,
 	if (procedure->is_preview)
 		return NULL;
 
-	/* A colleague who had exactly this access to the whole mailbox needs no mark. */
+	/* A colleague who already had exactly this access to the whole mailbox needs no
+	 * RIGHT_UNTIL_RETURN mark. */
 	unsigned rights = access_level_rights(level), before;
 	struct mailbox_status inbox;
 	TRY(mailbox_find(op, life->store, owner.account, SLICE("INBOX"), &inbox));
@@ -192,8 +195,8 @@ static struct error *hand_over(struct op *op, const struct lifecycle *life,
 	return access_share_account(op, owner, colleague->address, rights);
 }
 
-/* A colleague with full access can replace some of her own entries, which then lack the mark. So
- * one marked entry sets all of hers back. */
+/* A colleague with full access can replace some of their own ACL entries, which then lack
+ * RIGHT_UNTIL_RETURN. So one marked entry resets all of that colleague's entries. */
 static bool ends_at_return(const struct ways *shares, const struct way *share)
 {
 	for (size_t i = 0; i < shares->count; i++)
@@ -255,7 +258,8 @@ struct error *lifecycle_undo_leaving(struct op *op, const struct lifecycle *life
 	unsigned *earlier;
 	TRY(ways_find(op, life, WAY_SHARE, &shares));
 	TRY(earlier_shares_find(op, life, &shares, &earlier));
-	/* The marked entries go last, so that a repetition still finds the colleague. */
+	/* The marked entries are reset last, so that a repeated request still finds the
+	 * colleague. */
 	TRY(set_shares_back(op, life, &shares, earlier, false));
 	TRY(set_shares_back(op, life, &shares, earlier, true));
 	TRY(earlier_shares_forget(op, life));
@@ -263,7 +267,7 @@ struct error *lifecycle_undo_leaving(struct op *op, const struct lifecycle *life
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
-/* Nothing is edited: the resolver skips the leaver. */
+/* Only describes the user's groups. They need no change, because the resolver skips a leaver. */
 static struct error *name_groups(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
@@ -368,7 +372,8 @@ struct error *lifecycle_leave(struct op *op, const struct lifecycle *life,
 
 /* ---- A stolen password ---- */
 
-/* An operator's hold, because enabling the user would release that of disabling. */
+/* This uses an operator's hold, because enabling the user would release the hold that disabling
+ * sets. */
 static struct error *hold_queued_mail(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
@@ -386,8 +391,8 @@ static struct error *hold_queued_mail(
 	return queued_mail_hold(op, life, false);
 }
 
-/* The thief could log in as the accounts for which the user is a delegate, so everything that sends
- * their mail on ends too. */
+/* The thief could log in to the accounts for which the user is a delegate, so their forwards,
+ * redirects, notifications and identity addresses are ended too. */
 static struct error *cover_delegations(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
@@ -444,7 +449,8 @@ static struct error *first_of(struct error *earlier, struct error *later)
 	return earlier ? earlier : later;
 }
 
-/* A forward belongs to an address, and an unfinished rename has copied it. */
+/* Ends the forward of the user's other address, to which an unfinished rename has copied the
+ * forward. */
 static struct error *end_other_forward(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
@@ -459,7 +465,8 @@ static struct error *end_other_forward(
 	return ways_end(op, &other, ON_LOCKDOWN, ~(1U << WAY_FORWARD), procedure);
 }
 
-/* The mark is also set while calendars are off, because their data stays and may be used again. */
+/* The shares are also marked as revoked while calendars are off, because the calendar data is kept
+ * and may be used again. */
 static struct error *revoke_calendar_shares(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
@@ -486,7 +493,8 @@ struct error *lifecycle_lock_down(
 	}
 	err = first_of(err, hold_queued_mail(op, life, procedure));
 	err = first_of(err, cover_delegations(op, life, procedure));
-	/* The mark comes last, so that it is never shown while a way in may remain. */
+	/* The user is marked as locked down last, so that the mark is never shown while some access
+	 * may remain. */
 	if (!err && !procedure->is_preview)
 		err = user_mark_as_locked_down(op, life->accounts, life->user.address);
 	name_server_rights(op, life, procedure);

@@ -1,12 +1,12 @@
 #pragma once
 
-/* The queued mail of a user who leaves or is removed. What is due goes on, because the server has
- * accepted it and nobody is left to release it. What is scheduled is held, so that it does not go
- * out in the user's name weeks later. */
+/* Handles the queued mail of a user who leaves or is removed. Mail that is due is still sent,
+ * because the server has accepted it and the user cannot release a hold. Scheduled mail is held, so
+ * that it does not go out in the user's name weeks later. */
 
 #include "jobs/lifecycle/lifecycle.h"
 
-/* Recipients, in this data centre. */
+/* The numbers of recipients in this data centre's queue. */
 struct queued_mail {
 	uint64_t due, scheduled, held;
 };
@@ -14,12 +14,13 @@ struct queued_mail {
 MUST_CHECK struct error *queued_mail_count(
 	struct op *op, const struct lifecycle *life, struct queued_mail *ret_counts);
 
-/* Holds all of it, or only what is scheduled. It is an operator's hold, which enabling the user
- * does not end. */
+/* Holds all of the user's queued mail, or only the scheduled mail. This is an operator's hold,
+ * which enabling the user does not end. */
 MUST_CHECK struct error *queued_mail_hold(
 	struct op *op, const struct lifecycle *life, bool only_scheduled);
 
-/* Holds it because the user is disabled, or releases what was held so. */
+/* Holds the user's queued mail because the user is disabled, or releases the mail that was held for
+ * that reason. */
 MUST_CHECK struct error *queued_mail_hold_for_login(
 	struct op *op, const struct lifecycle *life, bool holds, uint64_t *ret_recipients);
 

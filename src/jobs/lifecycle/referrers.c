@@ -11,7 +11,7 @@
 
 #define PAGE 100
 #define SEARCH_NS (5 * NS_PER_S)
-/* The sentence must fit into a header of the response. */
+/* The sentence that lists the referrers must fit into a header of the response. */
 #define NAMED_MAX 10
 
 struct search {

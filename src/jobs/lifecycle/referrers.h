@@ -1,7 +1,7 @@
 #pragma once
 
-/* What still names an address: aliases, forwards, patterns, Sieve scripts and settings. Each result
- * is a phrase such as "the pattern a.* of example.org", in the operation's arena. */
+/* Finds what still refers to an address: aliases, forwards, patterns, Sieve scripts and settings.
+ * Each result is a phrase such as "the pattern a.* of example.org", in the operation's arena. */
 
 #include "jobs/lifecycle/lifecycle.h"
 
@@ -10,12 +10,12 @@ struct referrers {
 	size_t count;
 };
 
-/* Adds those of the user's address, and of `aliases`. No index leads from an address to them, so it
- * reads every script, for a few seconds at most. One phrase says if the list is incomplete, so it
- * cannot fail. */
+/* Adds what refers to the user's address or to `aliases`. There is no index for this, so the
+ * function reads every script, for a few seconds at most. It cannot fail, and instead adds a phrase
+ * that says that the list is incomplete. */
 void referrers_find(struct op *op, const struct lifecycle *life, const struct slice *aliases,
 	size_t alias_count, struct referrers *found);
 
-/* For a user who has just been added: empty, or a sentence on what names the address's former
- * owner. */
+/* For a new user, returns a sentence that lists what still refers to the address's former owner, or
+ * an empty string. */
 const char *referrers_of_predecessor(struct op *op, const struct lifecycle *life);

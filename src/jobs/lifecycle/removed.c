@@ -33,7 +33,8 @@ struct error *removed_user_find(struct op *op, struct mail_store *store, struct 
 	if (!*ret_found)
 		return NULL;
 
-	/* The record is the removal's first write, so the user may have stayed. */
+	/* The record is the removal's first write, so the user may still exist after an interrupted
+	 * removal. */
 	struct slice address;
 	struct user_info user = {0};
 	struct error *err = account_address(op, accounts, account, &address);

@@ -1,7 +1,8 @@
 #pragma once
 
-/* Records a user's tenant at the removal. The mail in the vault stays that tenant's, whoever owns
- * the domain later. A user who was removed before feature level 7 has no record. Any thread. */
+/* Records a user's tenant at the removal. The mail in the vault stays that tenant's, even if the
+ * domain later changes its owner. A user who was removed before feature level 7 has no record.
+ * Thread-safe. */
 
 #include "jobs/lifecycle/lifecycle.h"
 #include "storage/schema/removed_user.h"

@@ -60,7 +60,8 @@ static struct error *copy_protections(
 	return totp_copy(op, life->accounts, from, to);
 }
 
-/* Ends what names the address, or must not outlast the change-over if the request then fails. */
+/* Ends whatever refers to the address, and any access that must not survive the replacement if the
+ * request then fails. */
 static struct error *detach_account(struct op *op, const struct lifecycle *life)
 {
 	const struct user_info *user = &life->user;
@@ -84,7 +85,7 @@ struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life
 	TRY(lifecycle_finish_replacement(op, life));
 
 	TRY(detach_account(op, life));
-	/* First, so that the new account is never without them. */
+	/* The protections are copied first, so that the new account is never without them. */
 	TRY(copy_protections(op, life, user->account, after.user.account));
 	/* The mail of the former account stays its tenant's, like that of a removed user. */
 	TRY(removed_user_record(op, life));
@@ -140,7 +141,8 @@ struct error *lifecycle_make_way(struct op *op, const struct lifecycle *life, st
 	keeping.keeps_references = true;
 	TRY(check_unused(op, life, heir));
 	TRY(user_reserve_address(op, life->accounts, heir, life->user.address));
-	/* First, because a repeated call no longer finds the password. */
+	/* The password is copied before the removal, because a repeated call would no longer find
+	 * it. */
 	if (!life->user.is_leaving && life->user.password.len && !is_from_ldap(&life->user)) {
 		TRY(read_password(op, life, &password));
 		TRY(user_set_password(op, life->accounts, heir, &password));

@@ -48,13 +48,13 @@ struct error *lifecycle_remove_tenant(struct op *op, const struct tenant_lifecyc
 	struct error *err = tenant_get(op, life->user.accounts, life->name, &row);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
-	/* With domains the removal is refused, and the tokens must stay. */
+	/* A tenant that has domains cannot be removed, so its tokens must stay. */
 	if (!err && !slice_trim(row.domains).len)
 		TRY(revoke_tokens(op, life));
 	return tenant_delete(op, life->user.accounts, life->name);
 }
 
-/* ---- What stands in the way ---- */
+/* ---- What prevents a removal ---- */
 
 /* `name` is the address of the account, or a domain with a nil account. */
 static struct error *refuse_hold(
@@ -75,7 +75,8 @@ static struct error *refuse_hold(
 		SLICE_ARG(name));
 }
 
-/* Nothing would hold that mail once the tenant is gone. */
+/* Refuses if a suspended tenant has queued mail, because nothing would hold that mail once the
+ * tenant is gone. */
 static struct error *refuse_suspended_mail(const struct purge *p)
 {
 	const struct queue_filter filter = {.domains = p->row.domains, .tenant = p->row.id};
@@ -208,7 +209,8 @@ static struct error *remove_aliases(struct purge *p)
 	return NULL;
 }
 
-/* No domain can leave a suspension. Without users and aliases, the tenant queues no more mail. */
+/* Lifts the suspension, because a suspended tenant's domain cannot be removed. Without users and
+ * aliases, the tenant queues no more mail. */
 static struct error *end_suspension(struct purge *p)
 {
 	const bool is_suspended = false;
@@ -252,7 +254,8 @@ struct error *lifecycle_purge_tenant(
 		op, life, life->user.accounts, .until_ns = clock_monotonic_ns() + BATCH_NS};
 	TRY(tenant_get(op, p.accounts, life->name, &p.row));
 
-	/* The tokens go first, so that the tenant adds nothing behind the other steps. */
+	/* The tokens are revoked first, so that the tenant cannot add anything after the other
+	 * steps. */
 	TRY(revoke_tokens(op, life));
 	for (size_t i = 0; i < ARRAY_SIZE(steps) && !p.has_more; i++)
 		TRY(steps[i](&p));

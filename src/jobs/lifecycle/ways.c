@@ -1,4 +1,4 @@
-/* The list of the kinds of ways. */
+/* The table of the ways into and out of an account, and the functions that find and end them. */
 
 #include <stdarg.h>
 
@@ -6,7 +6,8 @@
 #include "mail/store/store.h"
 #include "base/domain_set.h"
 
-/* A removal needs no step for these: they go with the user's record or mail. */
+/* A kind with ENDING_ACCESS needs no step in a removal, because it is deleted with the user's
+ * record or mail. */
 #define ENDING_ACCESS (ON_LEAVING | ON_LOCKDOWN)
 #define ALWAYS (ENDING_ACCESS | ON_REMOVAL)
 
@@ -83,7 +84,7 @@ struct error *ways_end(struct op *op, const struct lifecycle *life, enum way_occ
 {
 	struct error *first = NULL;
 	struct ways ways = {0};
-	/* All are found before any ends, because ending one may hide another. */
+	/* All ways are found before any is ended, because ending one way may hide another. */
 	for (enum way_kind kind = 0; kind < WAY_KIND_COUNT; kind++)
 		if (way_types[kind].occasions & occasion && !(kept >> kind & 1))
 			keep_first(
@@ -91,7 +92,8 @@ struct error *ways_end(struct op *op, const struct lifecycle *life, enum way_occ
 	for (size_t i = 0; i < ways.count; i++) {
 		const struct way *way = &ways.items[i];
 		const struct way_type *type = &way_types[way->kind];
-		/* A denial lets nobody in, and must still hold when the folder is shared again. */
+		/* A negative ACL entry grants no access, and must still apply when the folder is
+		 * shared again. */
 		if (way->entry.is_negative)
 			continue;
 		procedure_describe(op, procedure, "%s %s.", type->verb, way->text);

@@ -35,8 +35,8 @@ enum way_kind {
 struct way {
 	enum way_kind kind;
 	struct slice name;
-	const char *text; /* for people: "the app password phone" */
-	/* What ending it needs, by kind. */
+	const char *text; /* for reports: "the app password phone" */
+	/* The members below identify the way for its `end` function, depending on the kind. */
 	struct uuid id;
 	struct slice within; /* a folder's path */
 	struct acl_entry entry;
@@ -53,20 +53,20 @@ struct way_type {
 	const char *name; /* in the API */
 	struct error *(*find)(
 		struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways);
-	/* NULL: the step only tells the operator. */
+	/* NULL if the step only notifies the operator. */
 	struct error *(*end)(struct op *op, const struct lifecycle *life, const struct way *way);
-	const char *verb;   /* of the step's sentence */
-	unsigned occasions; /* on which it is a step */
+	const char *verb;   /* begins the step's sentence */
+	unsigned occasions; /* the enum way_occasion bits on which this kind is ended */
 	bool needs_head;    /* a maildrop has none of this kind */
 };
 
 extern const struct way_type way_types[WAY_KIND_COUNT];
 
-/* Adds those of one kind. */
+/* Appends the account's ways of one kind to `ways`. */
 MUST_CHECK struct error *ways_find(
 	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways);
 
-/* Describes and ends the ways for an occasion, except the kinds whose bit is set in `kept`. It goes
- * on after a failure, and returns the first. */
+/* Describes and ends the ways for an occasion, except the kinds whose bit is set in `kept`. It
+ * continues after a failure, and returns the first error. */
 MUST_CHECK struct error *ways_end(struct op *op, const struct lifecycle *life,
 	enum way_occasion occasion, unsigned kept, struct procedure *procedure);

@@ -22,7 +22,8 @@ struct error *way_find_password(
 	return NULL;
 }
 
-/* A password of its own also makes an LDAP user local, so the address outlasts the entry. */
+/* Sets a random password. A local password also makes an LDAP user local, so the address outlasts
+ * the LDAP entry. */
 struct error *way_end_password(struct op *op, const struct lifecycle *life, const struct way *way)
 {
 	const struct user_info *user = &life->user;
@@ -31,7 +32,8 @@ struct error *way_end_password(struct op *op, const struct lifecycle *life, cons
 		op, slice_from_cstr(uuid_text(&op->arena, uuid_random())), false, &password));
 	if (!slice_equal(user->password, LDAP_PASSWORD_MARK))
 		return user_set_password(op, life->accounts, user->address, &password);
-	/* Setting a password is refused while the entry exists, but nobody knows this one. */
+	/* user_set_password() refuses while the LDAP entry exists. Bypassing that is safe, because
+	 * the new password is random and unknown. */
 	const struct login login = {
 		.account = user->account, .address = user->address, .password = user->password};
 	return user_renew_password(op, life->accounts, &login, &password);
@@ -168,7 +170,7 @@ struct error *way_find_owners(
 	TRY(delegation_index_list(op, life->accounts, life->user.account, &owners, &count));
 	for (size_t i = 0; i < count; i++) {
 		struct slice name;
-		/* An account that cannot be read goes by its id. */
+		/* An account that cannot be read is named by its id. */
 		if (account_address(op, life->accounts, owners[i], &name))
 			name = slice_from_cstr(uuid_text(&op->arena, owners[i].uuid));
 		ways_add(op, ways, kind, "the right to log in as", ways_visible_name(life, name))

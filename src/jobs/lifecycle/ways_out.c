@@ -1,5 +1,5 @@
-/* Finds and ends the ways that mail, or news of it, leaves an account, and those that lead it
- * there. */
+/* Finds and ends the ways by which mail or notifications leave an account, and the aliases that
+ * deliver to the account. */
 
 #include "format/sieve/redirects.h"
 #include "jobs/lifecycle/ways_private.h"
@@ -70,7 +70,8 @@ struct error *way_end_send_as(struct op *op, const struct lifecycle *life, const
 	return send_as_set(op, life->accounts, &life->user, NULL, 0);
 }
 
-/* Also one that sends nothing: a thief's script may hide or discard the replies to a fraud. */
+/* Lists the active script even if it sends nothing, because a thief's script may hide or discard
+ * the replies to a fraud. */
 struct error *way_find_script(
 	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)
 {
@@ -94,7 +95,7 @@ static void add_script_target(
 		address);
 }
 
-/* The active script may include the others. */
+/* All scripts are searched, because the active script may include the others. */
 struct error *way_find_script_targets(
 	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)
 {

@@ -7,7 +7,8 @@
 PRINTF_LIKE(3, 4)
 void procedure_describe(struct op *op, struct procedure *procedure, const char *format, ...);
 
-/* Its text is `what` and the name. The result is valid until the next call. */
+/* Appends a way whose text is `what` followed by the name. The returned pointer is valid until the
+ * next call. */
 struct way *ways_add(
 	struct op *op, struct ways *ways, enum way_kind kind, const char *what, struct slice name);
 

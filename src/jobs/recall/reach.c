@@ -6,8 +6,8 @@
 #include "users/auth/rank.h"
 #include "users/directory/tenants/tenants.h"
 
-/* A removed user's mail stays with the tenant of that time. An administrator of one domain does not
- * get the mail of an earlier domain of that name. */
+/* A removed user's mail stays with the tenant that had the user at the removal. An administrator of
+ * one domain does not get the mail of an earlier domain of that name. */
 static struct error *reach_removed(struct op *op, const struct search_user *user,
 	const struct removed_user *removed, enum reach *ret_reach)
 {

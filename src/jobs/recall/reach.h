@@ -16,9 +16,12 @@ struct search_user {
 };
 
 enum reach {
-	REACH_FOREIGN,      /* the account is another tenant's */
-	REACH_OTHER_DOMAIN, /* it is the same tenant's, but in a domain outside the search */
-	REACH_WITHHELD, /* it is in the search's domains, but its user outranks the administrator */
+	REACH_FOREIGN, /* the account is another tenant's */
+	/* The account is in the same tenant, but in a domain outside the search. */
+	REACH_OTHER_DOMAIN,
+	/* The account is in the search's domains, but its user outranks the administrator or cannot
+	 * be found. */
+	REACH_WITHHELD,
 	REACH_INSIDE,
 };
 
@@ -35,6 +38,7 @@ MUST_CHECK struct error *search_reach(struct op *op, const struct search_user *u
 
 /* The input of a task that acts for the administrator. */
 struct slice search_user_encode(struct arena *arena, const struct search_user *user);
-/* Reads the search too. The caller has set the store and the accounts. */
+/* Decodes a task's input, and reads the stored search. The caller must have set `store` and
+ * `accounts`. */
 MUST_CHECK struct error *search_user_decode(
 	struct op *op, struct slice input, struct search_user *inout_user);

@@ -36,7 +36,8 @@ static bool has_second_prefix(struct arena *arena, struct slice folded, char sep
 	return false;
 }
 
-/* A mistyped term is refused, because it would find nothing, and that would pass for a result. */
+/* A mistyped term is refused, because it would find nothing, which would look like a real
+ * result. */
 static struct error *parse_term(struct op *op, struct slice text, struct vault_term *ret_term)
 {
 	*ret_term = vault_term_parse(&op->arena, slice_trim(text));

@@ -1,6 +1,6 @@
-/* A message that is moved during a scan gets a new MODSEQ. So the scan goes over the folders again,
- * for what has changed, until it has seen the latest change of each. The vault comes last, and
- * thus has what was deleted meanwhile. */
+/* Scans an account's folders and vault. A message that is moved during a scan gets a new MODSEQ, so
+ * the scan repeats over the changed messages until it has seen each folder's latest change. The
+ * vault is scanned last, so it includes mail that was deleted meanwhile. */
 
 #include "jobs/recall/scan.h"
 

@@ -14,7 +14,7 @@ struct scanned {
 	struct slice path;
 	uint16_t flags;
 	uint64_t received_us, size;
-	uint64_t placed_us; /* when it entered its folder or the vault */
+	uint64_t placed_us; /* when the message entered its folder or the vault */
 	/* One of these two is set. */
 	const struct message *live;
 	const struct vault_message *deleted;
@@ -27,11 +27,13 @@ struct scan {
 	struct account_id account;
 	uint64_t changed_since_us; /* mail that has not changed since then may be skipped */
 	bool includes_vault;
-	/* What it allocates in the operation's arena is freed on return. A message that is in
-	 * several folders, or is moved meanwhile, is visited several times. */
+	/* Is called for each message. Its allocations in the operation's arena are freed when it
+	 * returns. A message that is in several folders, or is moved meanwhile, is visited several
+	 * times. */
 	struct error *(*visit)(struct op *op, struct scan *scan, struct scanned *message);
 	void *context;
-	/* It may sleep. If it returns false, the scan stops with ERR_CANCELLED. May be NULL. */
+	/* Limits the scan's rate, and may sleep. If it returns false, the scan stops with
+	 * ERR_CANCELLED. May be NULL. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 	uint64_t unreadable; /* result: the messages whose visit failed because they are damaged */

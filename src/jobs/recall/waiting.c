@@ -21,7 +21,8 @@ static bool has_time(struct counting *c)
 	return has;
 }
 
-/* Mail that has left meanwhile is no error, and a damaged one makes the count incomplete. */
+/* Mail that has left the queue or repository meanwhile is not an error. Damaged mail makes the
+ * count incomplete. */
 static struct error *tolerate(struct counting *c, struct error *err)
 {
 	if (!err || (err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT))

@@ -1,13 +1,14 @@
 #pragma once
 
-/* Counts the copies of a searched mail that have not reached a mailbox, which a recall leaves. */
+/* Counts the matching mail that is still queued or quarantined, and that a recall therefore does
+ * not remove. */
 
 #include "jobs/recall/reach.h"
 
 struct queue;
 
-/* The numbers count recipients. Only the start of a queued mail is read, so a long one counts if
- * the terms for its header match. */
+/* The numbers count recipients. Only the start of a queued mail is read, so a long mail counts if
+ * the search's header terms match. */
 struct waiting_copies {
 	uint64_t queued, quarantined;
 	bool is_complete; /* false: the time ran out, or some mail was unreadable */
