@@ -1,4 +1,8 @@
-/* The routes that import the users of a domain from another IMAP service, and report on that. */
+/* Routes that import the users of a domain from another IMAP service, and report each user's
+ * progress and findings. The users come from a CSV file, or are all users of the domain. Before the
+ * task is submitted, each user's name at the source is checked against earlier imports and against
+ * the other users, so that no user gets another's mail. The task runs on this node, which keeps the
+ * credentials. */
 
 #include <stdlib.h>
 
@@ -118,7 +122,7 @@ static struct error *read_plan(struct admin_request *request, struct domain_subm
 struct choice {
 	struct chosen_user *users;
 	size_t count;
-	struct hash_map addresses, old_names; /* of a file's rows so far */
+	struct hash_map addresses, old_names; /* the names in the file's rows so far */
 };
 
 static struct error *choose_all(
@@ -149,7 +153,7 @@ static bool is_user_of(const struct user_info *user, struct slice domain)
 		       slice_from(user->address, slice_find_char(user->address, '@') + 1), domain);
 }
 
-/* A name that occurs twice is most likely a slip, which would give one user another's mail. */
+/* A name that occurs twice is most likely a mistake, which would give one user another's mail. */
 static struct error *choose_row(struct admin_request *request, struct slice domain,
 	const struct mapped_user *row, struct choice *choice)
 {
@@ -195,8 +199,8 @@ static struct error *choose_from_file(
 	return err;
 }
 
-/* The user's last import, if mail has come under its old name. Otherwise its `old_name` is empty.
- */
+/* Returns the user's last import if the account has imported mail under that import's old name.
+ * Otherwise ret_last->old_name is empty. */
 static struct error *find_used_name(
 	struct admin_request *request, struct account_id account, struct import_progress *ret_last)
 {
@@ -210,7 +214,8 @@ static struct error *find_used_name(
 	return NULL;
 }
 
-/* Mail from a second name would be another person's, or the same mail again. */
+/* Makes the user keep the old name of earlier imports. Mail from a second name would be another
+ * person's, or the same mail again. */
 static struct error *keep_old_name(struct admin_request *request,
 	const struct import_request *source, struct chosen_user *user)
 {
@@ -273,7 +278,8 @@ static struct error *refuse_shared_name(
 		SLICE_ARG(second->address));
 }
 
-/* `by_name` has this run's users. */
+/* Refuses if a user of this run, in `by_name`, has the old name under which `owner` has imported
+ * mail. */
 static struct error *refuse_name_of(struct admin_request *request, struct slice host,
 	const struct hash_map *by_name, const struct chosen_user *owner)
 {

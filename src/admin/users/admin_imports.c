@@ -13,7 +13,10 @@
 #include "mail/store/folders/uidls.h"
 #include "wire/remote/parse.h"
 
-/* Routes that import mail from another server or export it to one, and list what was copied. */
+/* Routes that import one user's mail from another server, export it to one, and list what was
+ * copied. An IMAP import or export only validates the request and submits a task, whose input holds
+ * the password until the task ends. The other routes serve imports from files: they apply flag
+ * changes and moves, and keep the source's UIDs and POP3 UIDLs. */
 
 #define ADDRESS(request) ((request)->parts[2])
 #define PORT_TLS 993
@@ -342,7 +345,7 @@ static struct error *change_message(struct admin_request *request)
 	return NULL;
 }
 
-/* ---- What clients remember of mail that is imported from files ---- */
+/* ---- UIDs and UIDLs of mail that is imported from files ---- */
 
 static struct error *keep_uids(struct admin_request *request)
 {

@@ -20,5 +20,6 @@ extern const char *const admin_import_securities[];
 	{"compare", ADMIN_BOOL, "Only compare the two servers; copy nothing", ADMIN_OPTIONAL}
 /* clang-format on */
 
-/* Reads those fields, except "compare". The result has no user and no password. */
+/* Reads the fields of the two macros above, except "compare". The result has no user and no
+ * password. */
 struct import_request admin_import_source(struct admin_request *request);

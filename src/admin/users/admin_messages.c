@@ -16,7 +16,11 @@
 #include "mail/store/messages/append_several.h"
 #include "mail/store/messages/keywords.h"
 
-/* Routes that store messages for imports, and read them for exports and verification. */
+/* Routes that store messages for imports, and read them for exports and verification. An import may
+ * give a source name, from which an idempotency key is derived, so that a repeated request stores
+ * no duplicate. The batch routes store or return many messages in one request, and the routes that
+ * read single messages read ahead. One route starts the task that writes a user's mail to a ZIP
+ * file. */
 
 #define ADDRESS(request) ((request)->parts[2])
 #define UID(request) ((request)->parts[4])
@@ -310,8 +314,9 @@ static struct error *find_named(struct admin_request *request, struct account_id
 	return find_message(request, *ret_account, ret_mailbox, uid, ret_message);
 }
 
-/* A verification reads a mailbox with one request for each message. Requests have no
- * session, so the run is found by the mailbox; two that share a slot are merely slower. */
+/* Reads ahead for a verification, which reads a mailbox with one request for each message. Requests
+ * have no session, so the read-ahead state is found by the mailbox's id. Two mailboxes that share a
+ * slot are merely slower. */
 static void follow_run(struct admin_request *request, struct account_id account,
 	const struct snapshot *snapshot, uint32_t uid)
 {
@@ -365,7 +370,7 @@ static struct error *get_content(struct admin_request *request)
 	return NULL;
 }
 
-/* A message that is left out shows its error when the caller asks for it alone. */
+/* An unreadable message is left out. The caller gets its error by requesting that message alone. */
 static void write_contents(
 	struct admin_request *request, const struct message *messages, size_t count)
 {

@@ -37,7 +37,7 @@ static const struct admin_field list_query[] = {
 		ADMIN_OPTIONAL, 1},
 	{0},
 };
-/* The same without the paging. */
+/* The fields of list_query without those for paging. */
 #define FILTER_QUERY (list_query + 2)
 static const struct admin_field message_fields[] = {
 	{"id", ADMIN_UUID, "The message"},
@@ -223,7 +223,8 @@ static struct error *find_target(
 	return user_get(&request->op, request->context->accounts, to, ret_target);
 }
 
-/* A message that a backup has restored already stays where it is. */
+/* Finds the folder of a message that a backup has already restored, because such a message stays
+ * where it is. */
 static struct error *find_path(struct admin_request *request, struct account_id account,
 	struct mailbox_id mailbox, struct slice *inout_path)
 {

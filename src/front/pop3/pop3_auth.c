@@ -1,4 +1,4 @@
-/* USER and PASS, AUTH (RFC 5034). */
+/* Implements the login commands USER, PASS and AUTH (RFC 5034). */
 
 #include "front/pop3/pop3_private.h"
 #include "net/session/proxy.h"

@@ -34,7 +34,7 @@ enum pop3_verb_id {
 	POP3_VERB_COUNT,
 };
 
-enum pop3_when { POP3_ANY, POP3_BEFORE, POP3_AFTER }; /* signing in */
+enum pop3_when { POP3_ANY, POP3_BEFORE, POP3_AFTER }; /* relative to the login */
 
 struct pop3_verb {
 	enum pop3_verb_id id;

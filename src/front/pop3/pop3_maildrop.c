@@ -1,4 +1,5 @@
-/* The maildrop: the INBOX as of the login, and the deletions to apply at QUIT. */
+/* Implements the maildrop, which is INBOX as it was at the login, and the deletions that QUIT
+ * applies. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,7 +73,8 @@ static struct slice own_uidl(const struct pop3_message *message, char text[stati
 	return slice_of(text, (size_t)length);
 }
 
-/* Another Holdfast's UIDLs look like ours. */
+/* Assigns the UIDLs that were kept from another server. If that server was a Holdfast, its UIDLs
+ * look like ours, so any of our own UIDLs that collides with one is marked. */
 static struct error *take_kept_uidls(struct op *op, struct pop3 *pop3)
 {
 	struct pop3_maildrop *maildrop = &pop3->maildrop;

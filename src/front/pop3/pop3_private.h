@@ -18,8 +18,8 @@ struct pop3_message {
 	 * account, and its number among the maildrop's copies of that message. */
 	uint64_t first_place;
 	uint32_t copy;
-	bool is_uidl_taken;   /* a kept UIDL has the text that these two give */
-	uint32_t kept_uidl;   /* not 0: where in `kept_uidls` its UIDL from another server is */
+	bool is_uidl_taken;   /* a kept UIDL equals the text of `first_place` and `copy` */
+	uint32_t kept_uidl;   /* if not 0, the offset of the message's kept UIDL in `kept_uidls` */
 	struct message_id id; /* with `drops`: replaces the UID, and is the unique-id */
 };
 
@@ -29,7 +29,7 @@ struct pop3_maildrop {
 	struct access_mailbox mailbox;
 	struct pop3_message *messages; /* on the heap */
 	size_t count;
-	struct buf kept_uidls; /* on the heap; each follows a NUL, and one ends the last */
+	struct buf kept_uidls; /* on the heap; starts with a NUL, and a NUL ends each UIDL */
 };
 
 struct pop3 {

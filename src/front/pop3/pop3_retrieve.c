@@ -27,7 +27,8 @@ static uint32_t uid_of(const struct pop3 *pop3, const struct pop3_message *messa
 static struct error *read_rows(struct op *op, struct pop3 *pop3, const struct snapshot *inbox,
 	const struct pop3_message *first, size_t *inout_count, struct message **ret_rows)
 {
-	/* If another session has deleted one, its content is there for the grace period. */
+	/* If another session has deleted a message, its content still exists for the grace
+	 * period. */
 	if (pop3->maildrop.drops) {
 		*ret_rows = ARENA_ARRAY(&op->arena, struct message, *inout_count);
 		for (size_t i = 0; i < *inout_count; i++) {
@@ -101,7 +102,8 @@ static struct error *begin(struct op *op, struct pop3 *pop3, const struct pop3_m
 	return NULL;
 }
 
-/* Until the first piece is at hand, it can still be said that there is none. */
+/* "+OK" is sent only after the first piece has been read, so that a failed first read can still get
+ * an error reply. */
 static struct error *read_piece(
 	struct op *op, struct pop3 *pop3, struct retrieval *retrieval, struct slice *ret_piece)
 {

@@ -1,4 +1,4 @@
-/* Dispatch, replies and the small commands. */
+/* Dispatches POP3 commands, writes the replies, and implements CAPA, STLS and NOOP. */
 
 #include <assert.h>
 #include <stdlib.h>

@@ -12,8 +12,8 @@ static bool line_ended(struct pop3_stuffing *stuffing, bool was_empty)
 	return !stuffing->is_in_body || stuffing->lines_left > 0;
 }
 
-/* A bare LF becomes CRLF. A client that splits only at CRLF would not remove a stuffed dot after
- * it. */
+/* A bare LF becomes CRLF. Otherwise a client that splits lines only at CRLF would not remove a
+ * stuffed dot that follows the LF. */
 static void write_run(struct pop3_stuffing *stuffing, struct buf *out, struct slice run)
 {
 	bool is_line = AT(run, run.len - 1) == '\n';
