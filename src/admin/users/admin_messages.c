@@ -349,7 +349,6 @@ static struct error *get_message(struct admin_request *request)
 	return err;
 }
 
-/* Responds with the raw message. */
 static struct error *get_content(struct admin_request *request)
 {
 	struct account_id account;

@@ -12,7 +12,7 @@
 
 struct pop3_message {
 	uint32_t uid;
-	bool is_deleted; /* marked; QUIT deletes it */
+	bool is_deleted; /* marked for deletion at QUIT */
 	uint64_t size;
 	/* The unique-id is the UIDVALIDITY and UID with which the message first arrived in the
 	 * account, and its number among the maildrop's copies of that message. */

@@ -8,7 +8,8 @@
 
 struct message_change {
 	struct account_id account;
-	struct mailbox_id mailbox; /* where it was imported to; may no longer exist */
+	/* The mailbox that the message was imported to; may no longer exist. */
+	struct mailbox_id mailbox;
 	uint32_t uid;
 	struct slice sha256; /* a message with other content is never changed */
 	uint64_t size;
@@ -17,7 +18,7 @@ struct message_change {
 };
 
 struct changed_message {
-	bool is_found; /* false: the user has deleted it or moved it elsewhere */
+	bool is_found; /* false: the user has deleted or moved the message */
 	uint32_t uidvalidity, uid;
 };
 

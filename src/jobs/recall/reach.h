@@ -16,7 +16,7 @@ struct search_user {
 };
 
 enum reach {
-	REACH_FOREIGN, /* the account is another tenant's */
+	REACH_FOREIGN, /* the account belongs to another tenant */
 	/* The account is in the same tenant, but in a domain outside the search. */
 	REACH_OTHER_DOMAIN,
 	/* The account is in the search's domains, but its user outranks the administrator or cannot

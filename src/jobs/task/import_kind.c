@@ -48,7 +48,6 @@ static void tell(void *context, struct slice line)
 	task_add_finding(context, line);
 }
 
-/* An import task's private state. */
 struct own_import {
 	struct importing *importing;
 	struct account_id account;

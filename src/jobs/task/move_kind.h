@@ -1,7 +1,7 @@
 #pragma once
 
-/* The task kinds "move", whose subject is an address or a domain and whose input is one byte of
- * enum move_action, and "move-follow", which the nodes submit for all users. */
+/* The task kinds "move", whose subject is an address or a domain and whose input is an encoded
+ * struct move_order, and "move-follow", which the nodes submit for all users. */
 
 #include "jobs/task/task.h"
 

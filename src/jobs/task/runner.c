@@ -128,7 +128,7 @@ struct work {
 	uint64_t rate;       /* set by the step; 0: tasks.rate */
 	uint64_t pace_ns;    /* when the rate limit allows the next row */
 	uint64_t write_ns;   /* when the row is to be written next */
-	const char *trouble; /* why the step is being retried; NULL: it is not */
+	const char *trouble; /* why the step is being retried, or NULL */
 	enum stop_reason stop;
 	struct work *next; /* guarded by runner->lock, as is renewed_ns */
 	uint64_t renewed_ns;

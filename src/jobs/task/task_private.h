@@ -73,7 +73,7 @@ struct task_run {
 	struct accounts *accounts;
 	struct search *search; /* NULL: there is no index */
 	const struct task_kind *kind;
-	const struct task *task; /* as it was taken; the progress is below */
+	const struct task *task; /* as it was when it was taken; the progress is below */
 	/* Where the next step starts, on the heap. A successful step advances it. */
 	struct buf cursor;
 	uint64_t counts[TASK_COUNTS_MAX];
@@ -90,7 +90,7 @@ struct task_run {
 	struct scrub_share *share; /* for a divided scrub; NULL: the scrub covers all accounts */
 };
 
-/* Adds a line to the report. If it does not fit, it is only counted. */
+/* Adds a line to the report. A line that does not fit is only counted. */
 void task_add_finding(struct task_run *run, struct slice line);
 void task_set_cursor(struct task_run *run, struct slice cursor);
 
@@ -142,7 +142,7 @@ int task_count_index(const struct task_kind *kind, const char *name);
 
 struct task_phase {
 	const char *kind; /* NULL ends the list */
-	/* Replaces the step of that kind; NULL: it is used as it is. */
+	/* Replaces the kind's own step function. May be NULL. */
 	struct error *(*step)(struct op *op, struct task_run *run, bool *ret_more);
 	bool needs_index;
 };
@@ -216,7 +216,8 @@ extern struct task_intervals task_intervals;
 /* The state of the periodic submissions. Zero-initialise it. */
 struct task_schedule {
 	uint64_t check_ns[TASK_PERIODIC_KINDS];
-	_Atomic uint64_t interval_ms[TASK_PERIODIC_KINDS]; /* at the last check; 0: it is off */
+	/* As of the last check; 0: the kind is off. */
+	_Atomic uint64_t interval_ms[TASK_PERIODIC_KINDS];
 };
 
 /* Do nodes submit this task by themselves, at an interval? */

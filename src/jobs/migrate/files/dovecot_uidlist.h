@@ -13,7 +13,7 @@
 
 struct uidlist_entry {
 	uint32_t uid;
-	struct slice uidl; /* empty unless Dovecot has saved it */
+	struct slice uidl; /* empty unless Dovecot has saved the UIDL */
 };
 
 struct uidlist {

@@ -355,7 +355,7 @@ struct export_item {
 	const struct keyword_names *names;
 	struct keyword_set keywords; /* bits that refer to `names` */
 	struct slice content;
-	struct record record; /* source_uid 0: its remote UID is unknown */
+	struct record record; /* source_uid is 0 while the remote UID is unknown */
 };
 
 static bool is_kept(const struct kept_flags *kept, struct slice keyword)

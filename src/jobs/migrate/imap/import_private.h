@@ -27,7 +27,7 @@ enum source_space { SPACE_OWN, SPACE_OTHER_USERS, SPACE_SHARED };
 enum source_view { VIEW_NONE, VIEW_ALL, VIEW_MARKED /* \Flagged or \Important */ };
 
 struct source_mailbox {
-	struct slice key;  /* its name in the cursor, and the sort key */
+	struct slice key;  /* the mailbox's name in the cursor, and the sort key */
 	struct slice raw;  /* the name as the source sends it */
 	struct slice name; /* in UTF-8; for an export, our name */
 	struct slice own;  /* with our separator, without the request's `into` */
@@ -37,11 +37,11 @@ struct source_mailbox {
 	bool is_subscribed;
 	bool is_chosen;        /* the request's patterns select the mailbox */
 	enum source_view view; /* from the attributes; VIEW_NONE if a pattern names the mailbox */
-	bool has_all;          /* it has the attribute \All */
-	bool holds_no_mail;    /* Exchange's calendar, contacts or tasks; it is not chosen */
+	bool has_all;          /* the mailbox has the attribute \All */
+	bool holds_no_mail;    /* Exchange's calendar, contacts or tasks; never chosen */
 	enum source_space space;
 	struct slice below; /* `own` without the prefix of another namespace */
-	const char *fault;  /* why it cannot be copied; NULL: it can */
+	const char *fault;  /* why the mailbox cannot be copied, or NULL */
 	/* For an export only. */
 	struct mailbox_id here;
 	bool is_there;  /* the other server already has the mailbox */
@@ -429,7 +429,7 @@ struct mailbox_work {
 	struct uuid record;
 	uint32_t uidvalidity;
 	struct mailbox_id target;
-	bool is_target_new;            /* this import has created it */
+	bool is_target_new;            /* this import has created the target */
 	bool is_first;                 /* no earlier step has recorded the mailbox */
 	bool keeps_uids;               /* the target still has the source's UIDs */
 	struct source_numbers numbers; /* as they were when the mailbox was opened */

@@ -249,7 +249,6 @@ static struct source_mailbox *next_mailbox(
 	return NULL;
 }
 
-/* Opens the other server's mailbox. */
 static struct error *select_mailbox(
 	struct op *op, struct importing *importing, struct source_mailbox *mailbox)
 {
