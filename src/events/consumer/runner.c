@@ -1,4 +1,8 @@
-/* Runs the consumers: their queues and worker threads, and their part in the sweep. */
+/* Runs the consumers of the account logs. Each consumer has a queue of accounts and its own worker
+ * threads, which take one account for each turn. A commit on this node or a change notification
+ * puts the account into the queues. Notifications can be lost, so a sweep compares each cursor with
+ * the account's MODSEQ and queues the accounts that lag. The sweeper thread also starts the workers
+ * and counts the dead letters. */
 
 #include "events/consumer/consumer_private.h"
 

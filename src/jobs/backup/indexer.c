@@ -1,4 +1,8 @@
-/* Turns rows and content into the chunks of one entry. */
+/* Turns the rows and content of one backup entry into chunks, and writes the index that lists them.
+ * Rows are cut into chunks at boundaries that do not depend on earlier rows, and each blob is one
+ * chunk. A chunk that an earlier run has stored is reused, unless its pack is outdated. Content
+ * that the store cannot read is taken from an earlier pack if possible, and is otherwise recorded
+ * as a problem. */
 
 #include "jobs/backup/indexer.h"
 

@@ -1,4 +1,7 @@
-/* Copies the tables or the accounts of one part, a segment at a time. */
+/* Copies one part of a backup run: the tables, or a share of the accounts. Each step writes one
+ * segment, which records the part's progress, so any node can resume the part from its last
+ * segment. An account that is unchanged since the base run keeps its earlier entry. An account that
+ * cannot be read keeps its earlier entry too, and the run records a problem. */
 
 #include "jobs/backup/part.h"
 

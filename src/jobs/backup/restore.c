@@ -1,4 +1,8 @@
-/* Reads the entries of a run on several threads, and writes them to a store. */
+/* Restores or verifies a backup run. Several threads read the run's entries, and a restore writes
+ * their rows and content to the target store. Damage is reported and skipped, while an outage is
+ * retried for some minutes. A mark in the target keeps a server from starting on an incomplete
+ * restore. A repeated restore skips each account that already has its head, because the head is
+ * written last. */
 
 #include "jobs/backup/restore.h"
 

@@ -1,5 +1,7 @@
 /* Stores a backup's objects in a directory or an S3 bucket, and compresses, checksums and encrypts
- * them. */
+ * them. An object is never overwritten. backup_store_load() falls back to an object's second copy
+ * under "copies/". After a failed read, a read of another object shows whether the cause is damage
+ * or an outage. */
 
 #include "jobs/backup/store.h"
 

@@ -1,3 +1,10 @@
+/* Decides which runs at the backup's destination belong to this store, and whether the store may
+ * add and prune runs there. The store records each run before it writes the run, and a survey
+ * compares that record with the destination's listing. An unknown newest run may come from another
+ * installation or a clone, or may show that this store was rolled back. A missing last run suggests
+ * an unmounted disk or wrong settings. In such cases the survey refuses new runs, and names the
+ * remedy. */
+
 #include "jobs/backup/survey.h"
 
 #include "jobs/backup/settings.h"

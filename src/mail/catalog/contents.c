@@ -1,4 +1,7 @@
-/* Holds a catalog's folders, copies, messages and threads, and keeps the folders' counts. */
+/* Holds a catalog's folders, messages and threads in memory, and keeps the folders' counts. Hash
+ * tables find these objects by id, and each folder has its copies of messages in UID order. A
+ * change first removes the affected thread from the counts of its folders. contents_settle() then
+ * counts those threads again, and merges the new messages into the list by date. */
 
 #include <stdlib.h>
 #include <xxhash.h>

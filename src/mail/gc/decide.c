@@ -1,4 +1,8 @@
-/* Steps 2 to 9 of README.md, which decide whether a candidate's content may be deleted. */
+/* Decides whether the content of a garbage collection candidate may be deleted, in steps 2 to 9 of
+ * README.md. The steps check that this node may collect the candidate, that the projections include
+ * its commit, and that neither a message location nor a later commit still needs the content.
+ * Deleted mail must also be past its grace period, and not on legal hold. deciding_steps, at the
+ * end of the file, lists the steps in order. */
 
 #include "mail/gc/batch.h"
 

@@ -1,4 +1,8 @@
-/* Builds and reads mailbox snapshots: see snapshot.h and internal.h. */
+/* Builds and reads mailbox snapshots: see snapshot.h and internal.h. A snapshot is an immutable
+ * list of a mailbox's messages in UID order, held in reference-counted blocks of columns. A builder
+ * starts from an earlier snapshot and copies only the blocks that it changes, so successive
+ * snapshots share most of their memory. A block from the stored map stays packed until it is first
+ * read. */
 
 #include "mail/snapshot/internal.h"
 

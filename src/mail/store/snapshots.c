@@ -1,11 +1,13 @@
+/* Builds mailbox snapshots from mailbox_map and the log after it, and keeps them in a sharded LRU
+ * cache. A cached snapshot is brought up to date from the log. Concurrent readers of one mailbox
+ * wait for a single build. A new snapshot must agree with the mailbox's counters, and a lasting
+ * mismatch starts a read repair. */
+
 #include "mail/snapshot/map.h"
 #include "mail/store/internal.h"
 #include "mail/store/snapshot_cache.h"
 
 #include <stdlib.h>
-
-/* Builds mailbox snapshots from mailbox_map and the log after it, caches them, and updates cached
- * ones from the log. */
 
 #define BATCHED_UIDS_MAX 4096
 

@@ -1,4 +1,7 @@
-/* Walks the log backwards, and keeps track of each folder's name at the time of each change. */
+/* Lists who changed what in an account, newest first. It walks the log backwards from the head, and
+ * turns each change into events with a sentence of text. On the way it tracks each folder's name at
+ * the time of the change, and the ids of messages that have since left their folders. The walk ends
+ * when the page is full, the filter's period is passed, or the log ends. */
 
 #include "mail/undo/journal.h"
 

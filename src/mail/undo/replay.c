@@ -1,4 +1,8 @@
-/* Builds the history from the log. */
+/* Builds the history that an undo works from, by replaying the log forwards from the start of the
+ * period. The history has stacks of steps for each folder's names and rights, and for each copy's
+ * locations and flags. An ordinary change pushes a step with its author, and a change by an earlier
+ * undo pops the steps that it reversed. A client's COPY followed by an expunge of the original is
+ * treated as a move. */
 
 #include "mail/model/keywords.h"
 #include "node/clock_guard.h"

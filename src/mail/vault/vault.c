@@ -1,4 +1,8 @@
-/* Lists, searches and reads deleted mail: see vault.h. */
+/* Lists, searches and reads deleted mail: see vault.h. A listing collects entries from the vault's
+ * rows and the unapplied log, and checks each entry against the message's own rows. A first page
+ * with a limit tries the log first, which avoids a scan of the whole vault. Search terms are
+ * compared with the envelope, and the content is read only if that does not decide. The file also
+ * builds the request that restores a message, and the marks on its deletion record. */
 
 #include "mail/vault/vault.h"
 

@@ -1,4 +1,8 @@
-/* The reactor's half of a session: it frames input, writes output and handles timeouts. */
+/* The half of a session that runs on the reactor's thread. It feeds input to the protocol's framer,
+ * and queues the commands for the worker threads. Framing pauses at the limits on pipelining and on
+ * the command rate. In the other direction, it writes the workers' output, and starts TLS or
+ * compression or closes the connection when they ask. A periodic tick handles idle timeouts and
+ * expired logins. */
 
 #include <stdlib.h>
 

@@ -1,3 +1,8 @@
+/* Refuses settings with which the stored mail would be unreadable. The store records its needs,
+ * which are the content stores and keys that its mail requires, and a node compares them with what
+ * its settings provide. If the settings lack a need, or the store has no record, a sample of the
+ * mail is read as evidence. A node that passes the check updates the record. */
+
 #include "programs/runtime/store_check.h"
 
 #include "base/clock.h"

@@ -1,4 +1,8 @@
-/* The indexer: its settings, its queue of accounts, and the threads that work through it. */
+/* The indexer: its settings, its queue of accounts, and the threads that work through the queue. A
+ * commit or a change notification queues the account after a short delay, so that changes are
+ * indexed together. A thread gives each account a turn of limited length, which updates the live
+ * index and then continues any rebuild. If the queue has dropped changes, as after a restart, a
+ * sweep finds the accounts that lag. */
 
 #include "node/ahead.h"
 #include "search/indexer/search_private.h"

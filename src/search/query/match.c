@@ -1,4 +1,7 @@
-/* Evaluates a filter for one message, reading only what the conditions need. */
+/* Evaluates a search filter for one message, reading only what the conditions need.
+ * query_certainty() uses only the snapshot and the index's results, and may leave the result open.
+ * query_match() always decides, and reads the summary, the header or the content when a condition
+ * first needs it. It also adds up the scores of FUZZY keys. */
 
 #include "search/query/match.h"
 

@@ -1,4 +1,8 @@
-/* Finds the messages of a mailbox that match a filter: the index narrows, the matcher decides. */
+/* Finds the messages of a mailbox that match a filter. query_begin() asks the index for each text
+ * in the filter, and selects the candidates from the results and the snapshot alone. query_step()
+ * then reads the undecided candidates page by page, and lets match.c decide each. Messages that the
+ * index does not cover stay candidates, so a lagging index makes an exact search slower but not
+ * wrong. */
 
 #include "search/query/run.h"
 

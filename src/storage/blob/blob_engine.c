@@ -1,5 +1,8 @@
 /* Stores content in the engine's `blob` table, as chunks and an info row with the size and
- * checksum. */
+ * checksum. Reads are relaxed, and a normal read confirms that a row is absent. A read of a whole
+ * blob verifies the checksum. A replacement writes a new generation of chunks before the info row
+ * names it, and then deletes the old chunks. A removal deletes the info row last, so that it can be
+ * repeated. */
 
 #include "storage/blob/blob.h"
 

@@ -1,3 +1,9 @@
+/* Stores content as objects in an S3 bucket, one object for each blob. A read of a whole object
+ * verifies its checksum. A clone of the store may use the same bucket, so removing or overwriting
+ * content requires that storage/copies finds this store to be the current one. The file also reads
+ * and writes the markers under "installation/", and records failures of the bucket for the health
+ * report. */
+
 #include "storage/bucket/blob_s3.h"
 
 #include <stdlib.h>

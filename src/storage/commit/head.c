@@ -1,5 +1,8 @@
-/* Builds a head from an account's stored rows, checks its log for gaps, and updates it after a
- * CAS. */
+/* Holds an account's head in memory: its state, mailboxes, subscriptions, intents, annotations and
+ * the tail of its log. head_build() decodes the stored rows and checks the tail for gaps, because a
+ * read that races with a commit can be torn. After a CAS, head_install() applies the same
+ * mutations, so the head need not be read again. Recently trimmed log rows stay cached for a few
+ * seconds. */
 
 #include "storage/commit/head.h"
 

@@ -1,8 +1,11 @@
+/* Reads an account's log. The tail is in the head, and the trimmed rows are in the segments of
+ * account_log, so a read joins both. Each row names the previous row's MODSEQ, which lets a reader
+ * detect a gap. The log can be read whole, in pages, backwards, or by key. Inside a plan, the log
+ * also includes the group's earlier changes, which are not committed yet. */
+
 #include "storage/commit/commit_private.h"
 #include "base/world.h"
 #include "storage/commit/log_rows.h"
-
-/* Reads an account's log. The tail is in the head, and the trimmed rows are in account_log. */
 
 void log_copy_row(struct op *op, const struct log_row *row, struct log_row *ret_copy)
 {

@@ -1,4 +1,7 @@
-/* Keeps a node's view of the data centres current: see site_orders.h. */
+/* Keeps a node's view of the data centres current: see site_orders.h. A register, which is changed
+ * by CAS, gives each data centre its number. A node reads the orders from every data centre that
+ * answers, applies them, and stores locally those that its own data centre lacks. Nodes write some
+ * orders themselves, when a data centre is added, is removed, or has returned. */
 
 #include "storage/engine/site_orders.h"
 

@@ -1,4 +1,8 @@
-/* Connects to an LDAP server, binds and searches, with libldap. */
+/* Connects to an LDAP server, binds and searches, with libldap's synchronous calls. TLS always
+ * verifies the server's certificate, and referrals are never followed. A large search uses paged
+ * results (RFC 2696), and long attribute lists from Active Directory are fetched range by range. A
+ * failure of the connection or the server becomes ERR_UNAVAILABLE, and a refused search
+ * ERR_DENIED. */
 
 #include "wire/ldap/link.h"
 

@@ -1,4 +1,7 @@
-/* The S3 client's operations on objects, and the mapping of responses to errors. */
+/* The S3 client's operations on objects: put, get, remove and list. Each operation builds requests
+ * for s3_perform() in transfer.c, and maps the responses to errors. A failed write that the store
+ * may have executed is ERR_UNCERTAIN. A conditional PUT that finds an existing object succeeds if
+ * that object has the same SHA-256. */
 
 #include "wire/s3/s3_private.h"
 

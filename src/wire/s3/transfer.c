@@ -1,5 +1,8 @@
-/* Sends S3 requests concurrently with libcurl, retries them, and records whether a failed request
- * may have been executed. */
+/* Sends S3 requests concurrently with libcurl, on the caller's thread. Each call takes a set of
+ * handles from a pool, which keeps their connections open. A failed request is retried with
+ * exponential backoff, within the configured tries and the operation's deadline. A success status
+ * counts only if the response also has the proof that the request expects. Each request records
+ * whether a failed attempt may have been executed. */
 
 #include "wire/s3/s3_private.h"
 

@@ -1,4 +1,8 @@
-/* Lists, creates, renames and deletes folders. */
+/* Lists, creates, renames and deletes folders. Folders are rows of the account's head, so a listing
+ * reads only the head, and a change is planned as one commit. Creating a folder also creates its
+ * missing parents, and renaming one renames its descendants. Deleting a folder marks its row, and
+ * leaves an intent that removes the messages later. Renaming INBOX instead moves its messages to a
+ * new folder, which may take several commits. */
 
 #include "mail/model/acl.h"
 #include "mail/store/internal.h"

@@ -1,4 +1,7 @@
-/* Reads message rows and overlays the part of the log that is not applied to them yet. */
+/* Reads a mailbox's message rows, and overlays the part of the log that is not applied to them yet.
+ * mailbox_messages() compares the result with the mailbox's snapshot, to find rows that are missing
+ * or stale. It reads such rows again, and then starts a read repair from the log.
+ * mailbox_known_messages() tries a cache of rows first. */
 
 #include "mail/store/internal.h"
 

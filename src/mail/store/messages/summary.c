@@ -1,4 +1,7 @@
-/* Reads message summaries, and writes back one that had to be made from the content. */
+/* Reads and writes message summaries. A summary does not change what it says about a message, so a
+ * read for display may use the cache or a relaxed read. A missing or damaged summary is rebuilt
+ * from the content and written back. The preview, references, list fields and part map are stored
+ * together as the details, which are encrypted like the content. */
 
 #include "mail/store/internal.h"
 

@@ -1,4 +1,8 @@
-/* Writes the configuration of a new server, with its certificate and admin token. */
+/* Writes the configuration of a new server for `holdfastctl init`. It creates a self-signed
+ * certificate and an admin token unless they exist, and the backup directory. A configuration that
+ * already has settings is replaced only with --force, and is then kept with the suffix ".old".
+ * Secrets go into files of their own, because all users can read the configuration. Later steps of
+ * init add single settings to the file. */
 
 #include "programs/holdfastctl/init/ctl_init_config.h"
 

@@ -1,4 +1,7 @@
-/* Translates James's mailets into actions, by what their source in 3.8 does. */
+/* Translates James's mailets into the actions of rules, following their source code in James 3.8.
+ * The table `mailets` maps each class to a function, which reads the mailet's parameters and
+ * returns its effect, with any difference in behaviour. An unknown class or parameter makes the
+ * effect a problem, which pipeline.c reports. */
 
 #include "programs/holdfastctl/james/pipeline.h"
 

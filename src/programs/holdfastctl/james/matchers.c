@@ -1,4 +1,7 @@
-/* Translates James's matchers into conditions, by what their source in 3.8 does. */
+/* Translates James's matchers into the conditions of rules, following their source code in James
+ * 3.8. The table `matchers` maps each class to a function that returns a predicate. A predicate has
+ * the condition's text, and the cases of mail in which the condition may hold and must hold. A
+ * condition that the path through the pipeline has already decided therefore becomes a constant. */
 
 #include "programs/holdfastctl/james/pipeline.h"
 

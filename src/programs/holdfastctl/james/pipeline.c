@@ -1,4 +1,8 @@
-/* Flattens James's processors into the rules of the stage data. README.md has the method. */
+/* Flattens James's processors into the rules of the stage `data`. It walks the mailets from the
+ * processor "root", and tracks which cases of mail can still reach each mailet. A jump writes the
+ * target processor's rules in place, guarded by the jump's condition. Mail that may reach an
+ * untranslated mailet which could stop or reroute it is deferred, so that it is neither delivered
+ * nor dropped. README.md has the method. */
 
 #include "programs/holdfastctl/james/pipeline.h"
 

@@ -1,4 +1,8 @@
-/* Sends the messages of a Maildir or mbox tree to the server, each once. */
+/* Sends the messages of a Maildir or mbox tree to the server, each once. A manifest file records
+ * what has been imported, and idempotency keys cover an interruption before the manifest is
+ * written. New messages are sent in batches. A repeated import first reads the whole source to find
+ * the messages that have vanished, so that it can apply moves and flag changes instead of adding
+ * copies. */
 
 #include "programs/holdfastctl/transfer/import.h"
 

@@ -1,4 +1,6 @@
-/* The commands for users, their credentials and their quotas. */
+/* The commands for users, their credentials and their quotas. Each row of the table at the end maps
+ * a command's arguments to requests of the admin API. The functions before the table prepare a
+ * request or print a response for the few commands that need more. */
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,8 @@
-/* The OpenSearch implementation of struct index: queries, and opening and closing. */
+/* The OpenSearch implementation of struct index: queries, and opening and closing. All accounts
+ * share an index, and routing keeps each account's documents on one shard. Each message location is
+ * a document, and one more document has the account's cursor and coverage. A query reads that
+ * document before and after the search, to detect a drop or swap in between. After a change of the
+ * mapping, a query uses the outdated index while that covers more of the mailbox. */
 
 #include "search/index/opensearch/opensearch_private.h"
 

@@ -1,4 +1,7 @@
-/* Reads from Cassandra: single rows, several rows at once, scans, and the list of partitions. */
+/* Reads from Cassandra: single rows, several rows at once, scans, and the list of partitions. Reads
+ * of several rows are sent concurrently, and small plain rows of one partition share a request. A
+ * scan of a CAS partition is repeated if the partition changes between two pages, so that the
+ * result shows one state. Cassandra's static columns are returned as the row with the empty key. */
 
 #include "storage/engine/cassandra/cassandra_private.h"
 

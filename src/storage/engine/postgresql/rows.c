@@ -1,4 +1,7 @@
-/* Turns the engine's calls into those of the functions in schema.sql. */
+/* Implements the engine's calls with the functions in schema.sql. The rows of all tables are stored
+ * in holdfast.records, under keys that join the table, the partition and the row's key. A write or
+ * compare-and-set is one call of holdfast.write_rows, which gets only the winning change of each
+ * row. A delete in a plain table leaves a tombstone, which is removed after it expires. */
 
 #include <stdlib.h>
 #include <xxhash.h>
