@@ -361,6 +361,7 @@ def test_every_request_has_a_command_and_every_command_a_request(open_server):
     described.remove("GET /v1/sign-in")  # only the console has a form to sign in
     described -= {f"{method} /v1/calendar-copies/{{account_id}}" for method in ("GET", "POST")}  # for etc/calendars
     older = {"PUT /v1/users/{address}/enabled"}  # the older form of user enable and disable
+    older.add("POST /v1/users/{address}/imports/uploads")  # imports/messages uploads by itself
     only_for_users = {"PUT /v1/users/{address}/recovery-address", "POST /v1/forgot-password"}
     assert described == commands | older | only_for_users | {"POST /v1/link/open", "POST /v1/link/redeem"}
 
