@@ -32,6 +32,10 @@ def test_one_or_two_mailboxes_are_as_in_the_whole_list(both):
         for chosen in ([first], [whole["list"][-1], first] if first != whole["list"][-1] else []):
             got = both.call("Mailbox/get", ids=[one["id"] for one in chosen])
             assert (got["list"], got["state"], got["notFound"]) == (chosen, whole["state"], [])
+    for condition in ({"role": "sent"}, {"role": None}, {"hasAnyRole": True}, {"hasAnyRole": False}):
+        # The operator makes the server read all Mailboxes.
+        slow = both.call("Mailbox/query", filter={"operator": "OR", "conditions": [condition]})["ids"]
+        assert slow and both.call("Mailbox/query", filter=condition)["ids"] == slow
     assert both.call("Mailbox/get", ids=[both.mailbox("INBOX"), "none"])["notFound"] == ["none"]
 
 

@@ -78,7 +78,8 @@ struct error *jmap_mailbox_changes(struct jmap_call *call)
 	TRY(jmap_changes_begin(call, &changes));
 	const bool is_own = principal_owns(call->user->who, call->account);
 	TRY(is_own ? jmap_catalog_open(call, call->account, &catalog)
-		   : jmap_mailboxes_open(call, &catalog, &list, &state));
+		   : jmap_mailboxes_open(
+			     call, (struct mailbox_choice){0}, &catalog, &list, &state));
 	if (is_own)
 		state = catalog_state(catalog);
 	TRY(jmap_delta_find(call, catalog, state, changes.old_state, &delta));
@@ -186,6 +187,18 @@ static struct jmap_results query_run(struct mailbox_query *q, struct catalog_sta
 	return jmap_results_of(results, jmap_state_text(&q->call->op->arena, state));
 }
 
+/* Returns true for a filter that is one condition on the role. Only INBOX and the folders with a
+ * special use can match it. */
+static bool requires_role(const struct jmap_filter *filter)
+{
+	if (filter->kind == JMAP_AND && filter->first && !filter->first->next)
+		return requires_role(filter->first);
+	return filter->kind == JMAP_CONDITION &&
+	       ((strcmp(filter->property, "role") == 0 && json_is_string(filter->value)) ||
+		       (strcmp(filter->property, "hasAnyRole") == 0 &&
+			       json_is_true(filter->value)));
+}
+
 struct error *jmap_mailbox_query(struct jmap_call *call)
 {
 	AUTO_CATALOG *catalog = NULL;
@@ -195,7 +208,9 @@ struct error *jmap_mailbox_query(struct jmap_call *call)
 	struct catalog_state state;
 	TRY(jmap_window_read(call, &window));
 	TRY(query_read(&q));
-	TRY(jmap_mailboxes_open(call, &catalog, &list, &state));
+	const struct mailbox_choice choice = {
+		.is_near = requires_role(q.filter) && !q.sorts_as_tree && !q.filters_as_tree};
+	TRY(jmap_mailboxes_open(call, choice, &catalog, &list, &state));
 	const struct jmap_results results = query_run(&q, state);
 	return jmap_query_reply(call, &window, &results);
 }
@@ -222,7 +237,7 @@ struct error *jmap_mailbox_query_changes(struct jmap_call *call)
 	struct jmap_delta delta;
 	TRY(jmap_query_changes_begin(call, &changes));
 	TRY(query_read(&q));
-	TRY(jmap_mailboxes_open(call, &catalog, &list, &state));
+	TRY(jmap_mailboxes_open(call, (struct mailbox_choice){0}, &catalog, &list, &state));
 	TRY(jmap_delta_find_whole(call, catalog, state, changes.old_state, &delta));
 	const struct change_list all = mailbox_changes(call, &list, &delta);
 	for (size_t i = 0; i < all.count; i++)

@@ -238,21 +238,16 @@ static void add_counts(const struct catalog *catalog, const struct jmap_mailboxe
 	}
 }
 
-static struct error *open_chosen(struct jmap_call *call, struct mailbox_choice choice,
+struct error *jmap_mailboxes_open(struct jmap_call *call, struct mailbox_choice choice,
 	struct catalog **ret_catalog, struct jmap_mailboxes *ret_list,
 	struct catalog_state *ret_state)
 {
+	const bool is_own = principal_owns(call->user->who, call->account);
 	TRY(jmap_catalog_open(call, call->account, ret_catalog));
-	TRY(read_list(call, choice, ret_list));
+	TRY(read_list(call, is_own ? choice : (struct mailbox_choice){0}, ret_list));
 	*ret_state = state_of(call, ret_list, catalog_state(*ret_catalog));
 	add_counts(*ret_catalog, ret_list);
 	return NULL;
-}
-
-struct error *jmap_mailboxes_open(struct jmap_call *call, struct catalog **ret_catalog,
-	struct jmap_mailboxes *ret_list, struct catalog_state *ret_state)
-{
-	return open_chosen(call, (struct mailbox_choice){0}, ret_catalog, ret_list, ret_state);
 }
 
 struct error *jmap_mailboxes_read_chosen(
@@ -276,14 +271,12 @@ bool jmap_mailbox_is_newer(const struct jmap_call *call, const struct jmap_mailb
 	       mailbox->status.created_modseq > state.modseq;
 }
 
-/* After a delivery or a move, a client asks for one or two Mailboxes. In another user's account,
- * the state still needs them all. */
-static struct mailbox_choice choose_by_ids(const struct jmap_call *call, const json_t *ids)
+/* After a delivery or a move, a client asks for one or two Mailboxes. */
+static struct mailbox_choice choose_by_ids(const json_t *ids)
 {
 	struct mailbox_choice choice = {.is_near = true};
 	struct mailbox_id *const chosen[] = {&choice.subject, &choice.other};
-	bool is_few = ids && json_array_size(ids) <= ARRAY_SIZE(chosen) &&
-		      principal_owns(call->user->who, call->account);
+	bool is_few = ids && json_array_size(ids) <= ARRAY_SIZE(chosen);
 	for (size_t i = 0; is_few && i < json_array_size(ids); i++)
 		is_few = jmap_id_parse(
 			json_string_value(json_array_get(ids, i)), JMAP_MAILBOX, &chosen[i]->uuid);
@@ -297,7 +290,7 @@ struct error *jmap_mailbox_get(struct jmap_call *call)
 	struct catalog_state state;
 	json_t *ids;
 	TRY(jmap_get_ids(call, &ids));
-	TRY(open_chosen(call, choose_by_ids(call, ids), &catalog, &list, &state));
+	TRY(jmap_mailboxes_open(call, choose_by_ids(ids), &catalog, &list, &state));
 	TRY(james_mailboxes_extend(call, &list));
 	json_auto_t *objects = json_array();
 	for (size_t i = 0; i < list.count; i++)

@@ -38,9 +38,11 @@ MUST_CHECK struct error *jmap_mailboxes_read(
 const struct jmap_mailbox *jmap_mailbox_find(const struct jmap_mailboxes *list, const char *id);
 
 /* Reads the list after the catalog, so that nothing in it is older than the state, and adds the
- * counts. The caller must close the catalog even if this fails. */
-MUST_CHECK struct error *jmap_mailboxes_open(struct jmap_call *call, struct catalog **ret_catalog,
-	struct jmap_mailboxes *ret_list, struct catalog_state *ret_state);
+ * counts. The caller must close the catalog even if this fails. In another user's account, `choice`
+ * is ignored, because the state covers the whole list. */
+MUST_CHECK struct error *jmap_mailboxes_open(struct jmap_call *call, struct mailbox_choice choice,
+	struct catalog **ret_catalog, struct jmap_mailboxes *ret_list,
+	struct catalog_state *ret_state);
 
 /* Reads only the chosen Mailboxes. They have their counts if the choice has a subject. */
 MUST_CHECK struct error *jmap_mailboxes_read_chosen(
