@@ -22,8 +22,8 @@ static struct {
 
 void import_pool_plan(uint64_t memory_limit)
 {
-	pool.turns_max =
-		memory_limit ? MIN_OF(memory_limit / LIMIT_PER_TURN, TURNS_MAX) : TURNS_MAX;
+	pool.turns_max = memory_limit ? MIN_OF(MAX_OF(memory_limit / LIMIT_PER_TURN, 1), TURNS_MAX)
+				      : TURNS_MAX;
 	pool.bytes_max = memory_limit ? memory_limit / LARGE_MESSAGES_DIVISOR : UINT64_MAX;
 }
 
