@@ -154,7 +154,7 @@ static struct error *read_request(struct admin_request *request, struct import_r
 	return import_request_check(&request->op, ret_import);
 }
 
-static struct error *submit(struct admin_request *request, bool goes_out)
+static struct error *submit(struct admin_request *request, bool is_export)
 {
 	static const char *const kinds[2][2] = {
 		{"import", "import-compare"}, {"export", "export-compare"}};
@@ -163,19 +163,19 @@ static struct error *submit(struct admin_request *request, bool goes_out)
 	struct user_info user;
 	bool compares = json_is_true(json_object_get(request->body, "compare"));
 	bool syncs = json_is_true(json_object_get(request->body, "sync"));
-	if (syncs && (goes_out || compares))
+	if (syncs && (is_export || compares))
 		return op_fail(
 			op, ERR_INVALID, "\"sync\" cannot be used in an export or a comparison");
 	TRY(admin_path_user(request, &user));
 	TRY(read_request(request, &import));
-	if (import.keeps_uids ? goes_out : import.pop3_port != 0)
+	if (import.keeps_uids ? is_export : import.pop3_port != 0)
 		return op_fail(op, ERR_INVALID,
 			"\"keep_uids\" is for imports, and \"pop3_port\" requires it");
 	TRY(task_import_domain_refuse_beside(
 		op, mail_store_engine(request->context->store), user.address, user.account));
 	import.account = user.account;
 	const struct task_request task = {
-		.kind = slice_from_cstr(syncs ? "import-sync" : kinds[goes_out][compares]),
+		.kind = slice_from_cstr(syncs ? "import-sync" : kinds[is_export][compares]),
 		.subject = user.address,
 		.rate = (uint32_t)admin_number_field(request, "rate"),
 		.source = import_request_source(&op->arena, &import),

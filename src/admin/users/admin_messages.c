@@ -130,7 +130,7 @@ static struct error *read_flags(
 
 /* Derives the idempotency key from the source, the content and the mailbox's id. A mailbox that was
  * recreated under the same name has another id, and so takes the message again. */
-static struct error *put_once(
+static struct error *set_idempotency_key(
 	struct admin_request *request, struct slice source, struct append_request *append)
 {
 	struct buf text = buf_in(&request->op.arena);
@@ -175,7 +175,7 @@ static struct error *read_message(struct admin_request *request, struct account_
 	admin_whole_number(json_object_get(fields, "received_us"), &append->internal_date_us);
 	uuid_parse(json_member_slice(fields, "origin"), &append->origin.uuid);
 	TRY(mail_store_require_room(op, request->context->store, append->content.len));
-	return put_once(request, json_member_slice(fields, "source"), append);
+	return set_idempotency_key(request, json_member_slice(fields, "source"), append);
 }
 
 static json_t *added_json(const struct append_request *append, const struct append_result *result)

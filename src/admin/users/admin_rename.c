@@ -37,7 +37,7 @@ static struct error *replace_unused(struct admin_request *request, const struct 
 	}
 
 	const struct lifecycle life = admin_lifecycle_of(request, &user);
-	TRY(lifecycle_make_way(op, &life, heir->address));
+	TRY(lifecycle_free_address(op, &life, heir->address));
 	TRY(user_rename(op, accounts, heir->address, address, quota));
 	/* Setting LDAP_PASSWORD_MARK binds the account to the LDAP entry that has the address
 	 * now. */

@@ -421,7 +421,7 @@ struct error *backup_survey_claim(
 	struct op *op, struct engine *engine, const struct backup_survey *survey, bool takes_over)
 {
 	return takes_over || is_unused(survey)
-		       ? clone_state_own_destination(
+		       ? clone_state_allow_destination(
 				 op, engine, destination_key(&op->arena, engine), takes_over)
 		       : NULL;
 }

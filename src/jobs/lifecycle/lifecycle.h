@@ -56,7 +56,7 @@ MUST_CHECK struct error *lifecycle_finish_replacement(struct op *op, const struc
 /* Removes a user who has never had mail, so that the user `heir` can be renamed to the address. The
  * heir gets the password and the quota; aliases and forwards keep the address. ERR_EXISTS: the user
  * has had mail, has a forward, or is from LDAP. */
-MUST_CHECK struct error *lifecycle_make_way(
+MUST_CHECK struct error *lifecycle_free_address(
 	struct op *op, const struct lifecycle *life, struct slice heir);
 
 struct procedure {

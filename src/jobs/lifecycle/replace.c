@@ -134,7 +134,7 @@ static struct error *pass_on_quota(struct op *op, const struct lifecycle *life, 
 			user.quota.count ? user.quota.count : given.count});
 }
 
-struct error *lifecycle_make_way(struct op *op, const struct lifecycle *life, struct slice heir)
+struct error *lifecycle_free_address(struct op *op, const struct lifecycle *life, struct slice heir)
 {
 	struct lifecycle keeping = *life;
 	struct password_record password;

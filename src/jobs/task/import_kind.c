@@ -76,7 +76,7 @@ static struct error *begin(struct op *op, struct task_run *run)
 	const struct import_config config = {.store = run->store,
 		.accounts = run->accounts,
 		.account = account,
-		.goes_out = run->kind->parts & IMPORT_GOES_OUT,
+		.is_export = run->kind->parts & IMPORT_GOES_OUT,
 		.only_compares = run->kind->parts & IMPORT_COMPARES,
 		.syncs = !(run->kind->parts & (IMPORT_COMPARES | IMPORT_GOES_OUT)),
 		.goes_on = goes_on,

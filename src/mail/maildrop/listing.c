@@ -42,7 +42,7 @@ static struct error *read_page(struct op *op, struct lister *lister, const struc
 			return err;
 		lister->reach = LIST_HERE;
 	}
-	return engine_scan_for_display(
+	return engine_scan_or_relaxed(
 		engine, op, table, partition, from, SLICE_NONE, PAGE, ret_rows);
 }
 

@@ -50,7 +50,7 @@ struct error *maildrop_address(struct op *op, struct maildrops *drops, struct ac
 	struct maildrop_owner owner;
 	struct engine_row row;
 	bool found;
-	TRY(engine_get_for_display(
+	TRY(engine_get_or_relaxed(
 		drops->engine, op, &maildrop_table, ID_SLICE(account), key, &found, &row));
 	if (!found && drops->engine->has_remote_datacenters)
 		TRY(engine_get(drops->engine, op, &maildrop_table, ID_SLICE(account), key,

@@ -137,8 +137,8 @@ struct error *map_load(struct op *op, struct engine *engine, struct mailbox_id m
 	struct snapshot_builder *builder, uint64_t **ret_as_of, size_t *ret_chunk_count)
 {
 	struct engine_rows rows;
-	TRY(engine_scan_for_display(engine, op, &mailbox_map_table,
-		key_id(&op->arena, mailbox.uuid), SLICE_NONE, SLICE_NONE, SIZE_MAX, &rows));
+	TRY(engine_scan_or_relaxed(engine, op, &mailbox_map_table, key_id(&op->arena, mailbox.uuid),
+		SLICE_NONE, SLICE_NONE, SIZE_MAX, &rows));
 	return map_decode(op, rows, builder, ret_as_of, ret_chunk_count);
 }
 

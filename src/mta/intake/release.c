@@ -59,8 +59,9 @@ static struct error *require_same_tenant(
 
 /* The record has no tenant for the targets of an alias. So a mailbox in another tenant gets the
  * mail only if it had its address when the mail was stored. */
-static struct error *require_same_neighbours(struct op *op, const struct delivery_service *service,
-	const struct repository_mail *stored, const struct delivery_recipient *recipient)
+static struct error *require_same_target_owners(struct op *op,
+	const struct delivery_service *service, const struct repository_mail *stored,
+	const struct delivery_recipient *recipient)
 {
 	for (size_t i = 0; i < recipient->target_count; i++) {
 		const struct delivery_target *target = &recipient->targets[i];
@@ -120,7 +121,7 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 			now.target_count = 1;
 		}
 	*ret_recipient = now;
-	return require_same_neighbours(op, service, stored, &now);
+	return require_same_target_owners(op, service, stored, &now);
 }
 
 /* A final target is not expanded again, unless its address is no longer final. An address that was
@@ -155,8 +156,9 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		recipient->is_relayed = false;
 		recipient->is_partial = true;
 	}
-	return uuid_is_nil(kept->tenant) ? NULL
-					 : require_same_neighbours(op, service, stored, recipient);
+	return uuid_is_nil(kept->tenant)
+		       ? NULL
+		       : require_same_target_owners(op, service, stored, recipient);
 }
 
 /* Leaves out the targets that an earlier recipient has. */

@@ -112,7 +112,7 @@ static struct error *report_brakes(
 {
 	struct engine_rows rows;
 	size_t held = 0;
-	TRY(engine_scan_for_display(engine_of(accounts), op, &sending_brake_table,
+	TRY(engine_scan_or_relaxed(engine_of(accounts), op, &sending_brake_table,
 		partition_of(op, accounts), SLICE_NONE, SLICE_NONE, SIZE_MAX, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		const struct sending_brake brake = decode(op, &rows.rows[i]);

@@ -90,7 +90,7 @@ static bool has_other_target(const struct delivery_recipient *recipient,
 
 /* An address that is unknown here belongs to the old server, until that server replies "no such
  * user". The old server is asked only if a catch-all or a shorter name would then take the mail. */
-static struct error *pass_over_old_server(
+static struct error *skip_absent_on_old_server(
 	struct op *op, const struct delivery_service *service, struct delivery_recipient *recipient)
 {
 	struct slice names[ABSENT_MAX];
@@ -175,7 +175,7 @@ struct error *delivery_resolve(struct op *op, const struct delivery_service *ser
 		!srs_is_address(recipient->address))
 		TRY(domain_is_elsewhere(op, service->accounts, recipient->address, &is_elsewhere));
 	if (!is_elsewhere && !err && service->ask_old_server)
-		return pass_over_old_server(op, service, recipient);
+		return skip_absent_on_old_server(op, service, recipient);
 	if (!is_elsewhere && (!err || err->kind != ERR_DENIED || !may_relay || !service->queue))
 		return err;
 	set_own_target(op, recipient);

@@ -11,20 +11,20 @@
 
 #define LOCAL_PART_MAX 900
 
-struct setback setback_of(struct op *op, const char *status, const char *format, ...)
+struct host_failure setback_of(struct op *op, const char *status, const char *format, ...)
 {
 	va_list arguments;
 	va_start(arguments, format);
 	const char *text = arena_vprintf(&op->arena, format, arguments);
 	va_end(arguments);
-	struct setback setback = {.text = smtp_printable(&op->arena, slice_from_cstr(text))};
+	struct host_failure setback = {.text = smtp_printable(&op->arena, slice_from_cstr(text))};
 	(void)snprintf(setback.status, sizeof(setback.status), "%s", status);
 	return setback;
 }
 
-struct setback setback_of_reply(struct op *op, const struct smtp_response *response)
+struct host_failure setback_of_reply(struct op *op, const struct smtp_response *response)
 {
-	struct setback setback = {
+	struct host_failure setback = {
 		.text = smtp_response_text(&op->arena, response), .is_peer_reply = true};
 	smtp_response_status(response, setback.status);
 	if (setback.status[0] == '3')
@@ -34,14 +34,14 @@ struct setback setback_of_reply(struct op *op, const struct smtp_response *respo
 
 /* IPv4 and IPv6 have different source addresses, and a receiver may refuse only one of them, for
  * example for its lack of a PTR record. Refusals of the recipient (RFC 3463) apply to both. */
-static bool may_pass_otherwise(
-	const struct job *job, const struct job_recipient *recipient, const struct setback *result)
+static bool may_pass_otherwise(const struct job *job, const struct job_recipient *recipient,
+	const struct host_failure *result)
 {
 	return result->is_peer_reply && recipient->was_deferred[!job->is_ipv6] &&
 	       result->status[0] == '5' && !strchr("123", result->status[2]);
 }
 
-void job_record(struct job *job, struct job_recipient *recipient, const struct setback *result)
+void job_record(struct job *job, struct job_recipient *recipient, const struct host_failure *result)
 {
 	struct transport_recipient *to = recipient->result;
 	if (may_pass_otherwise(job, recipient, result)) {
@@ -64,7 +64,7 @@ void job_record(struct job *job, struct job_recipient *recipient, const struct s
 		to->outcome == TRANSPORT_DEFERRED ? RECIPIENT_POSTPONED : RECIPIENT_SETTLED;
 }
 
-void job_record_all(struct job *job, enum recipient_state state, const struct setback *result)
+void job_record_all(struct job *job, enum recipient_state state, const struct host_failure *result)
 {
 	for (size_t i = 0; i < job->count; i++)
 		if (job->recipients[i].state == state)
@@ -158,7 +158,7 @@ void job_prepare(struct job *job)
 	if (!job->attempt->sender.len && job->route->relay_count && job->route->bounce_domain)
 		replace_empty_sender(job);
 	if (job->attempt->sender.len && !make_path(arena, job->attempt->sender, &job->sender)) {
-		struct setback bad =
+		struct host_failure bad =
 			setback_of(job->op, "5.1.7", "The sender address is not valid");
 		job_record_all(job, RECIPIENT_WAITING, &bad);
 		return;
@@ -168,7 +168,7 @@ void job_prepare(struct job *job)
 		if (!make_path(arena, recipient->result->address, &recipient->path) ||
 			(job->route->is_inbound &&
 				names_another_host(recipient->result->address))) {
-			struct setback bad =
+			struct host_failure bad =
 				setback_of(job->op, "5.1.3", "The recipient address is not valid");
 			job_record(job, recipient, &bad);
 		}

@@ -7,7 +7,7 @@
 #include "wire/smtp/data.h"
 
 /* Why a host did not take the mail. */
-struct setback {
+struct host_failure {
 	char status[SMTP_STATUS_SIZE];
 	struct slice text;
 	bool is_peer_reply;
@@ -53,16 +53,17 @@ void job_prepare(struct job *job);
 /* The domain of an address in lower-case ASCII, or its address literal. Empty if it is invalid. */
 struct slice job_domain_of(struct arena *arena, struct slice address);
 
-struct setback setback_of(struct op *op, const char *status, const char *format, ...)
+struct host_failure setback_of(struct op *op, const char *status, const char *format, ...)
 	PRINTF_LIKE(3, 4);
-struct setback setback_of_reply(struct op *op, const struct smtp_response *response);
+struct host_failure setback_of_reply(struct op *op, const struct smtp_response *response);
 
 /* Records the result, whose outcome follows from the status. Success and a permanent failure settle
  * the recipient; a temporary failure postpones it. */
-void job_record(struct job *job, struct job_recipient *recipient, const struct setback *result);
+void job_record(
+	struct job *job, struct job_recipient *recipient, const struct host_failure *result);
 
 /* Like job_record(), for every recipient in `state`. */
-void job_record_all(struct job *job, enum recipient_state state, const struct setback *result);
+void job_record_all(struct job *job, enum recipient_state state, const struct host_failure *result);
 
 /* Returns the number of recipients that were in state `from`. */
 size_t job_move(struct job *job, enum recipient_state from, enum recipient_state to);

@@ -32,7 +32,7 @@ struct peer_request {
 	/* The following members are results. */
 	bool was_greeted; /* the host has greeted us, and has not refused the login */
 	bool is_ourselves;
-	struct setback setback; /* set if no session was opened */
+	struct host_failure setback; /* set if no session was opened */
 };
 
 /* Returns NULL on failure. */

@@ -79,7 +79,7 @@ static struct error *apply_dane(struct op *op, struct resolver *resolver,
 }
 
 static bool apply_sts(struct job *job, const struct domain_policy *domain,
-	const struct mail_host *host, struct tls_policy *policy, struct setback *ret_setback)
+	const struct mail_host *host, struct tls_policy *policy, struct host_failure *ret_setback)
 {
 	if (domain->sts.mode == STS_NONE || (policy->level == TLS_DANE && domain->hosts.is_secure))
 		return true;
@@ -102,7 +102,7 @@ static bool apply_sts(struct job *job, const struct domain_policy *domain,
 
 /* RFC 8689 4.2.1: the name that the certificate is checked against must itself be authentic. */
 static bool check_host_name(struct job *job, const struct domain_policy *domain,
-	const struct mail_host *host, struct setback *ret_setback)
+	const struct mail_host *host, struct host_failure *ret_setback)
 {
 	if (domain->hosts.is_secure || domain->hosts.is_implicit ||
 		(domain->sts.mode != STS_NONE && sts_allows_host(&domain->sts, host->name)))
@@ -123,7 +123,7 @@ static bool check_host_name(struct job *job, const struct domain_policy *domain,
 static bool apply_domain(struct job *job, struct resolver *resolver,
 	const struct domain_policy *domain, const struct mail_host *host,
 	const struct host_addresses *addresses, struct tls_policy *policy,
-	struct setback *ret_setback)
+	struct host_failure *ret_setback)
 {
 	struct op *op = job->op;
 	struct error *err = transport_config.uses_dane
@@ -144,7 +144,7 @@ static bool apply_domain(struct job *job, struct resolver *resolver,
 
 bool policy_choose(struct job *job, struct resolver *resolver, const struct domain_policy *domain,
 	const struct mail_host *host, const struct host_addresses *addresses,
-	struct tls_policy *ret_policy, struct setback *ret_setback)
+	struct tls_policy *ret_policy, struct host_failure *ret_setback)
 {
 	const struct route *route = job->route;
 	*ret_policy = (struct tls_policy){.level = TLS_OPPORTUNISTIC,

@@ -38,7 +38,7 @@ bool policy_follows_domain(const struct job *job);
 /* Returns false if the host must not be used. */
 bool policy_choose(struct job *job, struct resolver *resolver, const struct domain_policy *domain,
 	const struct mail_host *host, const struct host_addresses *addresses,
-	struct tls_policy *ret_policy, struct setback *ret_setback);
+	struct tls_policy *ret_policy, struct host_failure *ret_setback);
 
 /* Appends a key for the policy. Two keys are equal only if their policies are. */
 struct buf;

@@ -15,7 +15,7 @@ static void a_failed_lookup_of_an_alias_does_not_turn_dane_off(void **state)
 	const struct mail_host host = {.name = SLICE("mx.example.net"), .port = 25};
 	const struct host_addresses addresses = {.canonical_name = SLICE("mx.unsigned.test")};
 	struct tls_policy policy;
-	struct setback setback;
+	struct host_failure setback;
 	transport_config.uses_dane = true;
 	assert_true(
 		policy_choose(&job, &dns.resolver, &domain, &host, &addresses, &policy, &setback));

@@ -38,7 +38,7 @@ struct transaction {
 	bool awaits_data; /* DATA was accepted */
 	size_t accepted;  /* the number of accepted recipients */
 	bool is_refused;  /* the whole transaction is refused, by `setback` */
-	struct setback setback;
+	struct host_failure setback;
 };
 
 static bool offers(const struct transaction *self, unsigned extensions)
@@ -53,7 +53,7 @@ static bool has_8bit(const struct job *job)
 
 /* Refuses the transaction, and returns false for the caller to return. Only the first reason is
  * kept. */
-static bool refuse(struct transaction *self, struct setback setback)
+static bool refuse(struct transaction *self, struct host_failure setback)
 {
 	if (!self->is_refused)
 		self->setback = setback;
@@ -69,7 +69,8 @@ static bool lose(struct transaction *self, const char *what, const struct error 
 		setback_of(self->op, "4.4.2", "%s: %s", what, error_chain(&self->op->arena, err)));
 }
 
-static struct setback lacks(struct op *op, const char *status, const char *need, const char *name)
+static struct host_failure lacks(
+	struct op *op, const char *status, const char *need, const char *name)
 {
 	return setback_of(
 		op, status, "The mail has %s, but the server does not offer %s", need, name);
@@ -104,7 +105,7 @@ static bool plan(struct transaction *self)
 		if (offers(self, SMTP_OFFERS_SMTPUTF8)) {
 			self->is_utf8 = true;
 		} else {
-			struct setback setback =
+			struct host_failure setback =
 				lacks(op, "5.6.7", "a non-ASCII recipient", "SMTPUTF8");
 			job_record(job, recipient, &setback);
 		}
@@ -168,7 +169,7 @@ static bool take_rcpt_reply(struct transaction *self, struct job_recipient *reci
 		self->accepted++;
 		return false;
 	}
-	struct setback setback = setback_of_reply(self->op, response);
+	struct host_failure setback = setback_of_reply(self->op, response);
 	/* RFC 5321 4.5.3.1.10: old servers say 552 for too many recipients. */
 	bool is_limit = strcmp(setback.status + 1, ".5.3") == 0 ||
 			(self->accepted && strcmp(setback.status + 1, ".0.0") == 0);
@@ -184,7 +185,7 @@ static bool take_rcpt_reply(struct transaction *self, struct job_recipient *reci
 /* Refuses the transaction after an unexpected reply, which must not be taken for a delivery. */
 static bool refuse_by(struct transaction *self, const struct smtp_response *response)
 {
-	struct setback setback = setback_of_reply(self->op, response);
+	struct host_failure setback = setback_of_reply(self->op, response);
 	if (response->code < 400)
 		memcpy(setback.status, "4.5.0", sizeof("4.5.0"));
 	self->peer->is_broken |= response->code < 400 || response->code == 421;
@@ -321,7 +322,7 @@ static struct error *write_data(struct transaction *self)
 }
 
 static void settle(struct transaction *self, struct job_recipient *recipient,
-	const struct setback *result, bool is_unsure)
+	const struct host_failure *result, bool is_unsure)
 {
 	job_record(self->job, recipient, result);
 	recipient->state = RECIPIENT_SETTLED;
@@ -329,7 +330,8 @@ static void settle(struct transaction *self, struct job_recipient *recipient,
 	recipient->result->peer_takes_dsn = !is_unsure && offers(self, SMTP_OFFERS_DSN);
 }
 
-static void settle_accepted(struct transaction *self, const struct setback *result, bool is_unsure)
+static void settle_accepted(
+	struct transaction *self, const struct host_failure *result, bool is_unsure)
 {
 	struct job *job = self->job;
 	for (size_t i = 0; i < job->count; i++)
@@ -349,7 +351,7 @@ static void take_data_reply(struct transaction *self, struct job_recipient *only
 		settle_accepted(self, &self->setback, true);
 		return;
 	}
-	const struct setback result = setback_of_reply(op, &response);
+	const struct host_failure result = setback_of_reply(op, &response);
 	/* 21x is information and 22x concerns the connection (RFC 5321 4.2.1), so neither accepts a
 	 * mail. */
 	const bool is_taken =
@@ -418,7 +420,7 @@ bool transaction_run(struct job *job, struct smtp_peer *peer)
 		if (is_planned && send_envelope(&self)) {
 			if (job->attempt->is_probe)
 				settle_accepted(
-					&self, &(struct setback){"2.1.5", SLICE("")}, false);
+					&self, &(struct host_failure){"2.1.5", SLICE("")}, false);
 			else
 				send_data(&self);
 		} else if (is_planned && peer->is_reused && (peer->is_broken || !self.is_open)) {

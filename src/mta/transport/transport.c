@@ -48,7 +48,7 @@ struct walk {
 	bool has_lost_tls;      /* the last session used TLS, and its connection failed */
 	/* Recipients fail only if every host that was tried has a permanent fault. */
 	bool has_temporary_fault, has_permanent_fault;
-	struct setback permanent_fault;
+	struct host_failure permanent_fault;
 	struct slice permanent_peer;
 };
 
@@ -196,7 +196,7 @@ static bool goes_on(struct walk *walk)
 }
 
 /* Records that the host cannot take the mail. */
-static void note_fault(struct walk *walk, const struct setback *fault)
+static void note_fault(struct walk *walk, const struct host_failure *fault)
 {
 	if (fault->status[0] == '5') {
 		walk->has_permanent_fault = true;
@@ -233,7 +233,7 @@ static bool use_session(struct walk *walk, struct slice key, struct smtp_peer *p
 	struct job *job = walk->job;
 	bool is_done = true;
 	if (job->requires_tls && !(peer->offer.extensions & SMTP_OFFERS_REQUIRETLS)) {
-		struct setback fault = setback_of(job->op, "5.7.30",
+		struct host_failure fault = setback_of(job->op, "5.7.30",
 			"The mail requires TLS on every hop, but the server does not offer "
 			"REQUIRETLS");
 		note_fault(walk, &fault);
@@ -358,7 +358,7 @@ static void try_host(struct walk *walk)
 							    : walk->transport->resolver;
 	struct host_addresses addresses;
 	struct tls_policy policy;
-	struct setback fault;
+	struct host_failure fault;
 	job->peer = SLICE("");
 	struct error *err = host_find_addresses(op, resolver, job->route, walk->host, &addresses);
 	bool has_all_families = route_allows_family(job->route, AF_INET) &&
@@ -400,7 +400,7 @@ static void find_hosts(struct walk *walk)
 	struct error *err = hosts_find(
 		op, transport->resolver, job->domain, slice_from_cstr(transport->host_name), hosts);
 	if (err || !hosts->count) {
-		struct setback fault =
+		struct host_failure fault =
 			err ? setback_of(op, "4.4.3", "%s", error_chain(&op->arena, err))
 			    : setback_of(op, hosts->status, "%s", hosts->reason);
 		note_fault(walk, &fault);
@@ -410,14 +410,15 @@ static void find_hosts(struct walk *walk)
 			&transport->is_cancelled, job->domain, &walk->domain.sts);
 		if (walk->domain.sts.is_unreadable) {
 			const struct error *cause = walk->domain.sts_failure;
-			struct setback fault = cause && cause->kind == ERR_INTERNAL
-						       ? setback_of(op, "4.3.0",
-								 "The domain's MTA-STS policy "
-								 "cannot be fetched: %s",
-								 error_chain(&op->arena, cause))
-						       : setback_of(op, "4.3.0",
-								 "The domain's stored MTA-STS "
-								 "policy cannot be read");
+			struct host_failure fault =
+				cause && cause->kind == ERR_INTERNAL
+					? setback_of(op, "4.3.0",
+						  "The domain's MTA-STS policy "
+						  "cannot be fetched: %s",
+						  error_chain(&op->arena, cause))
+					: setback_of(op, "4.3.0",
+						  "The domain's stored MTA-STS "
+						  "policy cannot be read");
 			walk->was_greeted = job->is_abandoned = true;
 			note_fault(walk, &fault);
 		}

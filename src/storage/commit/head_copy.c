@@ -26,7 +26,7 @@ static struct error *read_piece(struct op *op, struct engine *engine, struct sli
 {
 	struct engine_row row;
 	*ret_piece = (struct copy_piece){0};
-	TRY(engine_get_for_display(
+	TRY(engine_get_or_relaxed(
 		engine, op, &account_copy_table, partition, key, ret_found, &row));
 	*ret_version = *ret_found ? row.version : 0;
 	return *ret_found ? row_decode(op, &copy_piece_row, row.value, ret_piece) : NULL;

@@ -12,8 +12,8 @@ struct error *epoch_read_state(struct op *op, struct engine *engine, struct acco
 {
 	struct engine_row row;
 	*ret_state = (struct account_static){0};
-	TRY(engine_get_for_display(engine, op, &account_table,
-		key_epoch(&op->arena, account, epoch), SLICE_NONE, ret_found, &row));
+	TRY(engine_get_or_relaxed(engine, op, &account_table, key_epoch(&op->arena, account, epoch),
+		SLICE_NONE, ret_found, &row));
 	return *ret_found ? row_decode(op, &account_static_row, row.value, ret_state) : NULL;
 }
 
@@ -90,7 +90,7 @@ static struct error *read_homes(struct op *op, struct engine *engine, struct acc
 		TRY(engine_scan(engine, op, &account_home_table, partition, SLICE_NONE, SLICE_NONE,
 			SIZE_MAX, false, level, &homes->rows));
 	else
-		TRY(engine_scan_for_display(engine, op, &account_home_table, partition, SLICE_NONE,
+		TRY(engine_scan_or_relaxed(engine, op, &account_home_table, partition, SLICE_NONE,
 			SLICE_NONE, SIZE_MAX, &homes->rows));
 	homes->items = ARENA_ARRAY(&op->arena, struct generation, homes->rows.count + 1);
 	if (!homes->rows.count ||

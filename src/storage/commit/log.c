@@ -87,7 +87,7 @@ static struct error *read_segment(struct op *op, struct commit *commit,
 {
 	struct arena *arena = &op->arena;
 	ROUTE_VIA(op, place->via);
-	return engine_scan_for_display(commit->engine, op, &account_log_table,
+	return engine_scan_or_relaxed(commit->engine, op, &account_log_table,
 		key_log_segment(arena, place->generation, segment), key_u64_row(arena, from + 1),
 		key_u64_row(arena, to + 1), most, ret_rows);
 }

@@ -142,7 +142,7 @@ static struct error *read_record(struct op *op, struct engine *engine, enum read
 		if (!found || !row_decode(op, &standing_row, row.value, ret_state))
 			return NULL;
 		*ret_state = (struct clone_state){
-			.copy = COPY_POSSIBLE, .reason = SLICE("its record of that is damaged")};
+			.copy = COPY_SUSPECTED, .reason = SLICE("its record of that is damaged")};
 	}
 	return op_fail(op, ERR_CORRUPT, "every row of %s is damaged", standing_table.name);
 }
@@ -385,7 +385,7 @@ static void add_destination(struct arena *arena, struct clone_state *state, cons
 	state->destinations = buf_as_slice(&all);
 }
 
-struct error *clone_state_own_destination(
+struct error *clone_state_allow_destination(
 	struct op *op, struct engine *engine, struct slice destination, bool takes_over)
 {
 	struct clone_state now;

@@ -55,7 +55,7 @@ MUST_CHECK struct error *clone_state_take_over(struct op *op, struct engine *eng
 
 /* Lets a copy write and prune at the destination. For an import, `takes_over` makes it a full
  * take-over. */
-MUST_CHECK struct error *clone_state_own_destination(
+MUST_CHECK struct error *clone_state_allow_destination(
 	struct op *op, struct engine *engine, struct slice destination, bool takes_over);
 
 /* `added` and `done` are sets of enum recovery_step. */

@@ -139,9 +139,8 @@ struct error *engine_scan(struct engine *engine, struct op *op, const struct tab
 	return NULL;
 }
 
-struct error *engine_get_for_display(struct engine *engine, struct op *op,
-	const struct table *table, struct slice partition, struct slice key, bool *ret_found,
-	struct engine_row *ret_row)
+struct error *engine_get_or_relaxed(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice key, bool *ret_found, struct engine_row *ret_row)
 {
 	struct error *err =
 		engine_get(engine, op, table, partition, key, READ_NORMAL, ret_found, ret_row);
@@ -150,7 +149,7 @@ struct error *engine_get_for_display(struct engine *engine, struct op *op,
 	return engine_get(engine, op, table, partition, key, READ_RELAXED, ret_found, ret_row);
 }
 
-struct error *engine_scan_for_display(struct engine *engine, struct op *op,
+struct error *engine_scan_or_relaxed(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice from, struct slice to,
 	size_t limit, struct engine_rows *ret_rows)
 {

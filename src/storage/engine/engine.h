@@ -232,10 +232,10 @@ static inline bool engine_may_read_relaxed(const struct op *op, const struct err
 
 /* Like engine_get() and engine_scan() at READ_NORMAL, but a failed read is retried at READ_RELAXED
  * if engine_may_read_relaxed() allows it. */
-MUST_CHECK struct error *engine_get_for_display(struct engine *engine, struct op *op,
+MUST_CHECK struct error *engine_get_or_relaxed(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice key, bool *ret_found,
 	struct engine_row *ret_row);
-MUST_CHECK struct error *engine_scan_for_display(struct engine *engine, struct op *op,
+MUST_CHECK struct error *engine_scan_or_relaxed(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice from, struct slice to,
 	size_t limit, struct engine_rows *ret_rows);
 

@@ -6,7 +6,7 @@
 
 #include "storage/schema/keys.h"
 
-enum copy_certainty { COPY_NONE, COPY_POSSIBLE, COPY_KNOWN };
+enum copy_certainty { COPY_NONE, COPY_SUSPECTED, COPY_KNOWN };
 enum clone_evidence { EVIDENCE_NONE, EVIDENCE_FOREIGN_TOKEN, EVIDENCE_CONFLICT_MARKER };
 enum counter_jump { JUMP_NONE, JUMP_AFTER_LOSS, JUMP_AFTER_TAKE_OVER };
 

@@ -115,7 +115,7 @@ static struct error *read_row(struct op *op, struct accounts *accounts, struct a
 	struct engine_row row;
 	void *const decoded[] = {&stored->key, &stored->use, &stored->recovery};
 	bool found = false;
-	TRY(engine_get_for_display(engine_of(accounts), op, &totp_table, ID_SLICE(account),
+	TRY(engine_get_or_relaxed(engine_of(accounts), op, &totp_table, ID_SLICE(account),
 		key_kind_row(&op->arena, (uint8_t)kind), &found, &row));
 	if (!found)
 		return NULL;

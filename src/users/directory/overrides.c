@@ -43,7 +43,7 @@ struct error *overrides_apply(
 	 * override. */
 	if (!sites_digest(accounts->engine->sites))
 		return NULL;
-	TRY(engine_scan_for_display(accounts->engine, op, &user_override_table, name, SLICE_NONE,
+	TRY(engine_scan_or_relaxed(accounts->engine, op, &user_override_table, name, SLICE_NONE,
 		SLICE_NONE, SIZE_MAX, &rows));
 	for (size_t i = 0; i < rows.count; i++)
 		apply(op, &rows.rows[i], inout_user);

@@ -324,8 +324,8 @@ static struct slice split_path(struct slice path, struct slice *ret_name)
 
 /* Was the mailbox renamed only as the child of a parent whose rename is reported? Then it gets no
  * response of its own (RFC 5465 5.4). */
-static bool went_along(const struct imap_notify *notify, const struct known *known, size_t count,
-	const struct known *old, const struct known *new)
+static bool was_renamed_with_parent(const struct imap_notify *notify, const struct known *known,
+	size_t count, const struct known *old, const struct known *new)
 {
 	struct slice old_name, new_name;
 	struct slice from = split_path(old->path, &old_name);
@@ -502,8 +502,9 @@ struct error *imap_notify_report(struct op *op, struct imap_session *session)
 		if (!new)
 			continue;
 		const struct known *old = find_known(notify->known, notify->known_count, new->id);
-		bool is_renamed = old && !slice_equal(old->path, new->path) &&
-				  !went_along(notify, look.known, look.known_count, old, new);
+		bool is_renamed =
+			old && !slice_equal(old->path, new->path) &&
+			!was_renamed_with_parent(notify, look.known, look.known_count, old, new);
 		report_mailbox(op, session, old, new, &look.list.items[i], is_renamed);
 	}
 	keep(notify, look.known, look.known_count);

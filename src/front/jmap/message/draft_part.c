@@ -246,7 +246,7 @@ static json_t *normalise(struct draft *draft, json_t *given)
 			!json_object_get(part, name))
 			json_object_set(part, name, value);
 	if (jmap_member(part, "blobId"))
-		draft_mend_attachment(part);
+		draft_repair_attachment(part);
 	return part;
 }
 

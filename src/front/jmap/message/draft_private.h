@@ -57,7 +57,7 @@ MUST_CHECK struct error *draft_write_part(
 /* Email/get describes an attachment as its sender did, however badly, and a client that forwards it
  * sends that description back. This function changes or removes the values of a part that cannot be
  * written. */
-void draft_mend_attachment(json_t *part);
+void draft_repair_attachment(json_t *part);
 
 /* Writes Content-Type and Content-Disposition, and returns the type in lower case. `boundary` is
  * NULL unless the part is a multipart. */

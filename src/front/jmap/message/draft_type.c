@@ -192,7 +192,7 @@ static bool is_unfit(const json_t *part, const char *name, bool (*fits)(struct s
 	return text.ptr && slice_find_char(text, '\n') == text.len && !fits(text);
 }
 
-void draft_mend_attachment(json_t *part)
+void draft_repair_attachment(json_t *part)
 {
 	const struct slice name = json_slice(json_object_get(part, "name"));
 	const struct slice type = json_slice(json_object_get(part, "type"));

@@ -12,7 +12,7 @@
 bool gmail_shares_content(const struct importing *importing)
 {
 	return source_is_gmail(&importing->source) && !importing->request.keeps_uids &&
-	       !importing->config.goes_out && !importing->config.only_compares;
+	       !importing->config.is_export && !importing->config.only_compares;
 }
 
 /* Finds recent copies whose record was not written. A copy has no idempotency key, but keeps the id

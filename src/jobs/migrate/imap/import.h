@@ -103,7 +103,7 @@ struct import_config {
 	struct mail_store *store;
 	struct accounts *accounts; /* for the names in ACLs */
 	struct account_id account;
-	bool goes_out; /* export instead of import */
+	bool is_export; /* export instead of import */
 	bool only_compares;
 	bool syncs; /* applies the source's flag changes and moves; not in comparisons and exports
 		     */

@@ -267,7 +267,6 @@ static struct error *append_all(struct op *op, struct importing *importing,
 	const struct mailbox_work *work = &importing->work;
 	struct append_request *requests = ARENA_ARRAY(&op->arena, struct append_request, count);
 	struct append_result *results = ARENA_ARRAY(&op->arena, struct append_result, count);
-	const bool replaces = work->keeps_uids;
 	for (size_t i = 0; i < count; i++) {
 		requests[i] = (struct append_request){.account = config->account,
 			.mailbox = work->target,
@@ -279,6 +278,7 @@ static struct error *append_all(struct op *op, struct importing *importing,
 		take_flags(op, &messages[i], &requests[i]);
 	}
 
+	const bool wanted_source_uids = work->keeps_uids; /* note_appended() may clear that */
 	size_t done, recorded = 0;
 	struct error *refusal =
 		mailbox_append_several(op, config->store, requests, count, results, &done);
@@ -286,7 +286,7 @@ static struct error *append_all(struct op *op, struct importing *importing,
 	for (; recorded < done && !err; recorded++) {
 		report_losses(op, importing, &messages[recorded], report);
 		note_appended(op, importing, &results[recorded], &records[recorded], report);
-		if (replaces)
+		if (wanted_source_uids)
 			err = sync_remove_moved(
 				op, importing, records[recorded].message.sha256, report);
 	}
@@ -295,7 +295,8 @@ static struct error *append_all(struct op *op, struct importing *importing,
 	return err ? err : refusal ? refusal : unwritten;
 }
 
-/* A folder that keeps its UIDs takes a copy instead, because a move would assign the next UID. */
+/* Returns true if the message has moved at the source, and can be moved here too. In a folder that
+ * keeps its UIDs it is appended again, because a move would assign the next UID. */
 static bool is_moved(const struct importing *importing, const struct record *record)
 {
 	return !importing->work.keeps_uids &&

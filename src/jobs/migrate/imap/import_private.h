@@ -378,7 +378,7 @@ bool source_is_unchanged(struct op *op, struct source *source, const struct sour
 
 /* Returns the id of a remote mailbox's records, a hash of the host, the user, the mailbox and
  * `into`. Imports and exports share the records, unless `into` is set. */
-struct uuid record_id(const struct import_request *request, bool goes_out, struct slice raw);
+struct uuid record_id(const struct import_request *request, bool is_export, struct slice raw);
 
 struct record_source {
 	struct uuid id;

@@ -39,8 +39,8 @@ struct importing *importing_new(
 		    import_request_encode(&importing->arena, request), &importing->request))
 		abort();
 	importing->source.request = &importing->request;
-	importing->source.reads_labels = !config->goes_out;
-	importing->source.is_import = !config->goes_out;
+	importing->source.reads_labels = !config->is_export;
+	importing->source.is_import = !config->is_export;
 	importing->source.has_logged_in = config->has_logged_in;
 	importing->source.has_served =
 		config->has_served ? config->has_served : &importing->has_served;
@@ -237,10 +237,10 @@ static void write_cursor(struct buf *cursor, const struct position *position)
 static struct source_mailbox *next_mailbox(
 	const struct importing *importing, const struct position *position)
 {
-	bool goes_out = importing->config.goes_out;
+	bool is_export = importing->config.is_export;
 	const struct source *source = &importing->source;
-	struct source_mailbox *mailboxes = goes_out ? importing->outgoing : source->mailboxes;
-	size_t count = goes_out ? importing->outgoing_count : source->count;
+	struct source_mailbox *mailboxes = is_export ? importing->outgoing : source->mailboxes;
+	size_t count = is_export ? importing->outgoing_count : source->count;
 	for (size_t i = 0; i < count; i++) {
 		int order = slice_compare(mailboxes[i].key, position->key);
 		if (order > 0 || (order == 0 && !position->is_done && position->key.len))
@@ -256,9 +256,9 @@ static struct error *select_mailbox(
 	struct source *source = &importing->source;
 	const struct import_config *config = &importing->config;
 	work->kept.arena = &work->arena;
-	if (config->goes_out && !config->only_compares)
+	if (config->is_export && !config->only_compares)
 		return source_make(op, source, mailbox, &work->kept, &work->uidvalidity);
-	if (config->goes_out && !mailbox->is_there)
+	if (config->is_export && !mailbox->is_there)
 		return op_fail(op, ERR_NOT_FOUND, "it has not been exported");
 	return source_select(op, source, mailbox, NULL, &work->uidvalidity);
 }
@@ -281,7 +281,7 @@ static struct error *open_mailbox(
 		memcpy(work->uids, uids, count * sizeof(uint32_t));
 	work->uid_count = count;
 	work->numbers = importing->source.numbers;
-	work->record = record_id(&importing->request, importing->config.goes_out, mailbox->raw);
+	work->record = record_id(&importing->request, importing->config.is_export, mailbox->raw);
 	return NULL;
 }
 
@@ -298,7 +298,7 @@ struct batch {
 	struct import_report *report;
 };
 
-static struct error *deal_with(
+static struct error *process_fetched(
 	struct op *op, void *context, const struct source_message *messages, size_t count)
 {
 	struct importing *importing = ((struct batch *)context)->importing;
@@ -306,7 +306,7 @@ static struct error *deal_with(
 	if (messages->fault) {
 		/* A message that is gone from the other server is a failure only when an export is
 		 * compared, because we still have the message. */
-		const bool is_excused = messages->is_gone && !importing->config.goes_out;
+		const bool is_excused = messages->is_gone && !importing->config.is_export;
 		if (!messages->is_gone)
 			census_note_failure(op, importing, messages->uid);
 		import_report_dated(op, importing, report,
@@ -333,7 +333,8 @@ static struct error *run_batch(struct op *op, struct importing *importing,
 {
 	struct mailbox_work *work = &importing->work;
 	size_t count = MIN_OF(work->uid_count - work->next, BATCH_MESSAGES);
-	struct source_taker taker = {&work->known, deal_with, &(struct batch){importing, report}};
+	struct source_taker taker = {
+		&work->known, process_fetched, &(struct batch){importing, report}};
 	if (gmail_shares_content(importing))
 		taker.find_original = find_original;
 	/* After an error the batch is repeated, and what was already copied is recognised. */
@@ -507,7 +508,7 @@ static struct error *list_messages(struct op *op, struct importing *importing,
 	if (reached->uidvalidity && reached->uidvalidity != work->uidvalidity)
 		reached->uid = 0;
 	reached->uidvalidity = work->uidvalidity;
-	if (source->shortfall && !importing->config.goes_out)
+	if (source->shortfall && !importing->config.is_export)
 		report_messages(op, importing, report, IMPORT_FAILED, source->shortfall,
 			source_shortfall_text(&op->arena, source->shortfall));
 	if (!takes_own)
@@ -542,18 +543,18 @@ static struct error *enter(struct op *op, struct importing *importing,
 {
 	*ret_is_open = false;
 	importing->work.from = mailbox;
-	bool goes_out = importing->config.goes_out, is_skipped = false;
+	bool is_export = importing->config.is_export, is_skipped = false;
 	if (mailbox->is_selectable && mailbox->holds_no_mail) {
 		*ret_of_source = true;
 		return leave_out_non_mail(op, importing, mailbox, report);
 	}
-	if (!mailbox->is_selectable || (!goes_out && !mailbox->is_chosen))
+	if (!mailbox->is_selectable || (!is_export && !mailbox->is_chosen))
 		return NULL;
 	if (mailbox->fault) {
 		import_report_message(op, importing, report, IMPORT_FAILED, 0, mailbox->fault);
 		return NULL;
 	}
-	if (goes_out && !source_is_chosen(&importing->request, mailbox))
+	if (is_export && !source_is_chosen(&importing->request, mailbox))
 		return NULL;
 
 	struct error *err = list_messages(op, importing, mailbox, reached, report, &is_skipped);
@@ -565,7 +566,7 @@ static struct error *enter(struct op *op, struct importing *importing,
 	if (err || is_skipped)
 		return err;
 
-	if (importing->config.goes_out) {
+	if (importing->config.is_export) {
 		TRY(export_begin(op, importing, reached->uid, report, ret_of_source));
 	} else if (!importing->config.only_compares) {
 		err = import_batch_begin(op, importing, report);
@@ -576,7 +577,7 @@ static struct error *enter(struct op *op, struct importing *importing,
 		}
 		TRY(err);
 	}
-	if (!goes_out && !reached->uid && !import_takes_own_mail(importing, mailbox))
+	if (!is_export && !reached->uid && !import_takes_own_mail(importing, mailbox))
 		TRY(copy_details(op, importing, report, ret_of_source));
 	*ret_is_open = true;
 	return NULL;
@@ -664,7 +665,7 @@ static struct error *step(struct op *op, struct importing *importing, struct pos
 	}
 	TRY(source_open(op, &importing->source));
 	*ret_of_source = false;
-	if (importing->config.goes_out && !importing->outgoing)
+	if (importing->config.is_export && !importing->outgoing)
 		TRY(export_list(op, importing));
 	if (importing->config.syncs && !importing->sync.is_prepared) {
 		*ret_more = true;
@@ -676,7 +677,7 @@ static struct error *step(struct op *op, struct importing *importing, struct pos
 		TRY(sync_archived(op, importing, report));
 	if (!mailbox && importing->config.names_unchosen)
 		report_unchosen(op, &importing->source, report);
-	if (!mailbox && !importing->config.goes_out)
+	if (!mailbox && !importing->config.is_export)
 		report_left_out(op, &importing->source, report);
 	if (!mailbox)
 		return NULL;
@@ -695,7 +696,7 @@ static struct error *step(struct op *op, struct importing *importing, struct pos
 	struct mailbox_work *work = &importing->work;
 	if (work->next == work->uid_count)
 		return finish(op, importing, report, position);
-	bool gives = importing->config.goes_out && !importing->config.only_compares;
+	bool gives = importing->config.is_export && !importing->config.only_compares;
 	TRY((gives ? export_batch : run_batch)(op, importing, report, ret_of_source));
 	if (work->next)
 		position->uid = work->uids[work->next - 1];

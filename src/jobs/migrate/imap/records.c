@@ -9,7 +9,7 @@
 #include "jobs/migrate/imap/import_private.h"
 #include "storage/engine/rows.h"
 
-struct uuid record_id(const struct import_request *request, bool goes_out, struct slice raw)
+struct uuid record_id(const struct import_request *request, bool is_export, struct slice raw)
 {
 	AUTO_OP(op, "import");
 	struct buf text = buf_in(&op.arena);
@@ -22,8 +22,8 @@ struct uuid record_id(const struct import_request *request, bool goes_out, struc
 	buf_slice(&text, request->act_as.len ? request->act_as : request->user);
 	buf_slice(&text, raw);
 	buf_slice(&text, request->into);
-	if (goes_out && request->into.len)
-		buf_u8(&text, goes_out);
+	if (is_export && request->into.len)
+		buf_u8(&text, is_export);
 	sha256_of(buf_as_slice(&text), digest);
 	memcpy(id.bytes, digest, sizeof(id.bytes));
 	return id;

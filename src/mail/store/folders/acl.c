@@ -225,7 +225,7 @@ static struct error *add_sharers(
 	struct op *op, struct mail_store *store, struct account_id grantee, struct buf *owners)
 {
 	struct engine_rows rows;
-	TRY(engine_scan_for_display(store->engine, op, &shared_to_table,
+	TRY(engine_scan_or_relaxed(store->engine, op, &shared_to_table,
 		key_id(&op->arena, grantee.uuid), SLICE_NONE, SLICE_NONE, SHARED_ROWS_MAX, &rows));
 	for (size_t i = 0; i < rows.count; i++)
 		buf_append(owners, slice_range(rows.rows[i].key, 1, 1 + sizeof(struct account_id)));

@@ -42,7 +42,7 @@ static void print_report(json_t *report, bool is_dry_run, bool lists_rows)
 	}
 }
 
-static json_t *file_json(struct ctl *ctl, struct slice text)
+static json_t *base64_json(struct ctl *ctl, struct slice text)
 {
 	struct buf file = buf_in(&ctl->op.arena);
 	base64_encode(&file, text);
@@ -54,7 +54,7 @@ int ctl_import_sheet(struct ctl *ctl, struct slice text, const char *format)
 	bool is_dry_run = ctl_has(ctl, "--dry-run");
 	bool is_csv = strcmp(format, "csv") == 0;
 	json_decref(ctl->body);
-	ctl->body = json_pack("{s:o, s:b, s:b}", "file", file_json(ctl, text), "dry_run",
+	ctl->body = json_pack("{s:o, s:b, s:b}", "file", base64_json(ctl, text), "dry_run",
 		is_dry_run, "create_domains", ctl_has(ctl, "--domains"));
 	/* A server that has not been upgraded yet does not know the field. */
 	if (!is_csv)
@@ -80,7 +80,7 @@ int ctl_sync_aliases(struct ctl *ctl, struct slice text)
 	AUTO_REPLY(reply);
 	if (!ctl->body)
 		ctl->body = json_object();
-	json_object_set_new(ctl->body, "file", file_json(ctl, text));
+	json_object_set_new(ctl->body, "file", base64_json(ctl, text));
 	const int code = ctl_call(ctl, 0, NULL, &reply);
 	if (code)
 		return code;

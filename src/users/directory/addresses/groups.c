@@ -47,7 +47,7 @@ static struct error *read_rows(struct op *op, struct accounts *accounts, struct 
 	size_t limit, struct engine_rows *ret_rows)
 {
 	/* "!" is the character after the space. */
-	return engine_scan_for_display(accounts->engine, op, &directory_table,
+	return engine_scan_or_relaxed(accounts->engine, op, &directory_table,
 		key_directory(&op->arena, DIRECTORY_MEMBER, member),
 		make_key(op, member, SLICE_NONE),
 		key_text_row(&op->arena, join_texts(op, member, SLICE("!"))), limit, ret_rows);
