@@ -27,6 +27,7 @@ def test_one_or_two_mailboxes_are_as_in_the_whole_list(both):
     ok(both.imap.create("Later (USE (\\Sent))"))
     ok(both.imap.delete("Gone"))
     both.append(folder="A/B")
+    both.server.settle()  # the deletion ends with a commit in the background
     whole = both.call("Mailbox/get")
     for first in whole["list"]:
         for chosen in ([first], [whole["list"][-1], first] if first != whole["list"][-1] else []):
