@@ -113,7 +113,7 @@ def fill_account(site: Site) -> None:
     rare = site.text.random.randrange(len(mails) // 2, len(mails))
     mails[rare] = mail(site, subject=RARE_WORD) + f"{RARE_WORD}\r\n"
     append(client, "INBOX", mails)
-    site.values |= {"uid": rare + 1, "message_id": message_id(mails[rare])}
+    site.values |= {"uid": rare + 1, "last_uid": rare + 10, "message_id": message_id(mails[rare])}
 
     add_batch(site, client, "Gone")
     client.imap(b"DELETE Gone")  # for the vault

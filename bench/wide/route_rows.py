@@ -263,6 +263,8 @@ MAIL = [
     *listing("users/{address}/messages?mailbox=INBOX", all_of=MESSAGES),
     *reading("users/{address}/messages/{uid}", "?mailbox=INBOX /content?mailbox=INBOX"),
     route("POST users/{address}/messages", {"mailbox": "INBOX", "content": "{encoded}", "source": "old"}),
+    route("GET users/{address}/contents/{uid}/{last_uid}?mailbox=INBOX"),
+    route("POST users/{address}/imports/messages", {"messages": [{"mailbox": "INBOX", "content": "{encoded}"}]}),
     route("POST users/{address}/imports/uploads", {"contents": ["{encoded}"]}),
     route("POST users/{address}/imports/changes", CHANGE | {"flags": ["\\Seen"]}),
     route("POST users/{address}/imports/uids", {"mailbox": "{folder}", "uidvalidity": "{n}", "uidnext": 9}),
