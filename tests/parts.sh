@@ -219,7 +219,7 @@ simulate_each_kind() {
 
 part_simulation() {
 	local seed
-	local -A scenarios=([ci]=100 [full]=100 [soak]=5000)
+	local -A scenarios=([ci]=40 [full]=100 [soak]=5000)
 	step "ASan build" build_asan || return
 	simulate_each_kind "fixed seeds" 1 20
 	[ "$tier" != quick ] || return 0

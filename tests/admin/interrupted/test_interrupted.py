@@ -17,6 +17,12 @@ pytestmark = [pytest.mark.embedded("each trial starts from a copy of the data di
 
 EXAMPLES = route_examples.EXAMPLES + protocol_examples.EXAMPLES
 of_each_example = pytest.mark.parametrize("example", EXAMPLES, ids=[example.name for example in EXAMPLES])
+# These change no mail and give no access, so they are left to the deeper test of the tier full.
+HARMLESS = re.compile(
+    "(?i)quota|limit|dkim(?!.*export)|vacation|certificate|subscri|metadata|index|usage|recount|summaries|compact"
+    "|compare|test|allow-list|dead-letters|MDN"
+)
+RISKY = [example for example in EXAMPLES if not HARMLESS.search(example.name)]
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +61,7 @@ def interrupt(founded, example, tmp_path, depth):
     assert not faults, "\n".join(faults)
 
 
-@of_each_example
+@pytest.mark.parametrize("example", RISKY, ids=lambda example: example.name)
 def test_each_step_is_interrupted(founded, example, tmp_path):
     interrupt(founded, example, tmp_path, Depth.WRITES)
 
