@@ -22,7 +22,9 @@ HARMLESS = re.compile(
     "(?i)quota|limit|dkim(?!.*export)|vacation|certificate|subscri|metadata|index|usage|recount|summaries|compact"
     "|compare|test|allow-list|dead-letters|MDN"
 )
-RISKY = [example for example in EXAMPLES if not HARMLESS.search(example.name)]
+# These are slow variations of examples that stay in CI.
+SLOW_VARIANTS = {"over an unused user", "without a hold"}
+RISKY = [one for one in EXAMPLES if not HARMLESS.search(one.name) and one.variant not in SLOW_VARIANTS]
 
 
 @pytest.fixture(scope="module")
