@@ -59,8 +59,8 @@ const struct setting admin_settings[] = {
 		.help = "Maximum concurrent admin requests, of which one tenant or domain gets at most half. The self-service listeners have as many threads of their own."},
 	{"admin.failure_delay", SETTING_DURATION, &admin_config.failure_delay_ms, .default_value = "250 ms", .max = 10000, .reloadable = true,
 		.help = "Delay of the response to an invalid token. It doubles with each further failure from the same address, up to 64 times this value."},
+	{},
 };
-const size_t admin_setting_count = ARRAY_SIZE(admin_settings);
 /* clang-format on */
 
 uint64_t admin_max_message_bytes(void)

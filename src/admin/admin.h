@@ -60,7 +60,6 @@ struct admin_context {
 };
 
 extern const struct setting admin_settings[];
-extern const size_t admin_setting_count;
 
 MUST_CHECK struct error *admin_check_settings(struct op *op, const char **ret_setting);
 

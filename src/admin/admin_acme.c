@@ -20,8 +20,8 @@ static const char *addresses;
 const struct setting acme_settings[] = {
 	{"acme.listen", SETTING_LIST, &addresses, .default_value = "",
 		.help = "In a cluster: addresses, such as *:80, that answer the certificate challenges of every node over plain HTTP, and nothing else."},
+	{},
 };
-const size_t acme_setting_count = ARRAY_SIZE(acme_settings);
 /* clang-format on */
 
 struct acme_server {

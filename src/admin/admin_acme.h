@@ -10,7 +10,6 @@
 struct acme_server;
 
 extern const struct setting acme_settings[];
-extern const size_t acme_setting_count;
 
 bool acme_is_served(void);
 

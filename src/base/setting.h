@@ -2,7 +2,8 @@
 
 /* Each setting is declared as a table row with its name, allowed values, default and description.
  * The validation of the configuration file, the sample file and holdfast.conf(5) all come from
- * these rows. Each module declares its own, and programs/runtime collects them. */
+ * these rows. Each module declares its own table, which ends with an empty row, and
+ * programs/runtime/all_settings.c lists the tables. */
 
 #include "base/op.h"
 

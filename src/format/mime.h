@@ -19,7 +19,6 @@ struct mime_limits {
 
 extern struct mime_limits mime_limits;
 extern const struct setting mime_settings[];
-extern const size_t mime_setting_count;
 #define MIME_PARAMETERS_MAX 64
 
 enum mime_kind {

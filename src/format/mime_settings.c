@@ -10,6 +10,6 @@ const struct setting mime_settings[] = {
 		.help = "Maximum MIME nesting depth. Deeper content is treated as one opaque part."},
 	{"mime.max_parts", SETTING_NUMBER, &mime_limits.parts, .default_value = "10000", .min = 1, .max = MIME_PARTS_MAX,
 		.help = "Maximum MIME parts listed per message. Further parts are stored but not listed."},
+	{},
 };
-const size_t mime_setting_count = ARRAY_SIZE(mime_settings);
 /* clang-format on */

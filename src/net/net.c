@@ -98,8 +98,8 @@ const struct setting net_settings[] = {
 		.help = "File with the CA certificates that client certificates must chain to (PEM)."},
 	{"tls.client_crl", SETTING_FILE, &net_config.tls_client_crl, .default_value = "", .reloadable = true,
 		.help = "File with the revocation lists of those CAs (PEM). Empty checks no revocation."},
+	{},
 };
-const size_t net_setting_count = ARRAY_SIZE(net_settings);
 /* clang-format on */
 
 struct listener {

@@ -26,7 +26,6 @@ struct net_events {
 };
 
 extern const struct setting net_settings[];
-extern const size_t net_setting_count;
 
 /* The server's name in greetings and trace fields. */
 const char *net_server_name(void);

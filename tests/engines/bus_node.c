@@ -105,7 +105,7 @@ static void obey(struct program *program, const char *line)
 static struct error *read_arguments(
 	struct op *op, struct program *program, int argc, char **argv, const char **ret_group)
 {
-	for (size_t i = 0; i < rabbitmq_setting_count; i++)
+	for (size_t i = 0; rabbitmq_settings[i].name; i++)
 		TRY(setting_store(op, &rabbitmq_settings[i],
 			slice_from_cstr(rabbitmq_settings[i].default_value)));
 	for (int i = 1; i < argc; i++) {
@@ -115,7 +115,7 @@ static struct error *read_arguments(
 		program->keeps_work |= slice_equal(name, SLICE("keep"));
 		if (slice_equal(name, SLICE("group")))
 			*ret_group = rest.ptr;
-		for (size_t n = 0; n < rabbitmq_setting_count; n++)
+		for (size_t n = 0; rabbitmq_settings[n].name; n++)
 			if (slice_equal(slice_from(slice_from_cstr(rabbitmq_settings[n].name), 4),
 				    name))
 				TRY(setting_store(op, &rabbitmq_settings[n], rest));

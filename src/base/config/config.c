@@ -44,17 +44,14 @@ struct config {
 	char *path;
 };
 
-struct config *config_new(const struct setting_group *groups, size_t group_count)
+struct config *config_new(const struct setting *const *tables, size_t table_count)
 {
 	struct config *config = HEAP_NEW(struct config);
-	for (size_t i = 0; i < group_count; i++)
-		config->count += *groups[i].count;
-	config->entries = heap_alloc(config->count * sizeof(struct entry));
-	size_t at = 0;
-	for (size_t i = 0; i < group_count; i++)
-		for (size_t j = 0; j < *groups[i].count; j++)
-			config->entries[at++].row = &groups[i].rows[j];
-	for (struct entry *entry = config->entries; entry < config->entries + at; entry++)
+	for (size_t i = 0; i < table_count; i++)
+		for (const struct setting *row = tables[i]; row->name; row++)
+			*HEAP_PUSH(config->entries, config->count) = (struct entry){.row = row};
+	for (struct entry *entry = config->entries; entry < config->entries + config->count;
+		entry++)
 		hash_map_put(&config->by_name, slice_from_cstr(entry->row->name), entry);
 	return config;
 }

@@ -6,15 +6,10 @@
 
 #include "base/setting.h"
 
-struct setting_group {
-	const struct setting *rows;
-	const size_t *count;
-};
-
 struct config;
 
-/* The config keeps a pointer to `groups`, so they must stay valid until config_free(). */
-struct config *config_new(const struct setting_group *groups, size_t group_count);
+/* The config keeps pointers to the tables' rows, so those must stay valid until config_free(). */
+struct config *config_new(const struct setting *const *tables, size_t table_count);
 void config_free(struct config *config);
 
 /* The file that is read if none is named and it exists. */

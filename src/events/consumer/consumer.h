@@ -14,9 +14,7 @@
 
 struct consumers;
 
-/* consumer.* */
 extern const struct setting consumer_settings[];
-extern const size_t consumer_setting_count;
 
 /* One commit. The account, MODSEQ and operation ID identify it, so a receiver can detect
  * duplicates. */

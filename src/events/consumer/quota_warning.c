@@ -32,8 +32,8 @@ const struct setting quota_warning_settings[] = {
 		.help = "The advice that follows the figures in a warning."},
 	{"quota_warning.delay", SETTING_DURATION, &config.delay_ms, .default_value = "10 s", .max = 3600000,
 		.help = "Delay before the use is checked after a change, so that changes are batched."},
+	{},
 };
-const size_t quota_warning_setting_count = ARRAY_SIZE(quota_warning_settings);
 /* clang-format on */
 
 /* The highest threshold up to `percent`; 0: none. False if the setting is invalid. */

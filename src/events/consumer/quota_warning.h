@@ -5,7 +5,6 @@
 #include "events/consumer/consumer.h"
 
 extern const struct setting quota_warning_settings[];
-extern const size_t quota_warning_setting_count;
 
 /* ERR_INVALID: *ret_setting is at fault. */
 MUST_CHECK struct error *quota_warning_check(struct op *op, const char **ret_setting);

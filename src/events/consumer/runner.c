@@ -44,8 +44,8 @@ const struct setting consumer_settings[] = {
 		.help = "Maximum retry delay. This also limits a receiver's Retry-After."},
 	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, .default_value = "0", .max = 86400000, .reloadable = true,
 		.help = "Maximum interval of the sweep for events whose change notification was lost without notice. From 5 min on, it finds a change within seven minutes. 0 means 5 min."},
+	{},
 };
-const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 /* clang-format on */
 
 #define COUNT_LETTERS_EVERY_NS (60 * NS_PER_S)

@@ -15,8 +15,8 @@ const struct setting usage_settings[] = {
 		.help = "Record each account's storage use for holdfastctl usage."},
 	{"usage.delay", SETTING_DURATION, &config.delay_ms, .default_value = "1 min", .max = 3600000,
 		.help = "Delay before recording usage after a change, so that changes are batched."},
+	{},
 };
-const size_t usage_setting_count = ARRAY_SIZE(usage_settings);
 /* clang-format on */
 
 #define PAGE 1000

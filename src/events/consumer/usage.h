@@ -7,9 +7,7 @@
 #include "events/consumer/consumer.h"
 #include "storage/schema/consumer.h"
 
-/* usage.* */
 extern const struct setting usage_settings[];
-extern const size_t usage_setting_count;
 
 /* Returns the setting usage.count. */
 bool usage_is_wanted(void);

@@ -7,9 +7,7 @@
 #include "base/setting.h"
 #include "events/consumer/consumer.h"
 
-/* webhook.* */
 extern const struct setting webhook_settings[];
-extern const size_t webhook_setting_count;
 
 #define WEBHOOKS_MAX 16
 

@@ -18,8 +18,8 @@ const struct setting webhook_settings[] = {
 		.help = "Total timeout of one request."},
 	{"webhook.workers", SETTING_NUMBER, &webhook_config.workers, .default_value = "4", .min = 1, .max = 64,
 		.help = "Maximum concurrent requests per receiver. Each is for a different account."},
+	{},
 };
-const size_t webhook_setting_count = ARRAY_SIZE(webhook_settings);
 /* clang-format on */
 
 #define HOOKS_FILE_MAX KIB(64)

@@ -28,8 +28,8 @@ const struct setting extension_settings[] = {
 		.help = "Maximum Lua instructions in one call."},
 	{"extensions.http_timeout", SETTING_DURATION, &extension_config.http_timeout_ms, .default_value = "5 s", .min = 10, .max = 600000,
 		.help = "Total timeout of one holdfast.http() request."},
+	{},
 };
-const size_t extension_setting_count = ARRAY_SIZE(extension_settings);
 /* clang-format on */
 
 /* The functions of the table `holdfast` that register, by enum extension_kind. */

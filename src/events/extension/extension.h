@@ -21,7 +21,6 @@ enum extension_kind {
 };
 
 extern const struct setting extension_settings[];
-extern const size_t extension_setting_count;
 
 /* Compiles the scripts and runs their top level, unless that has been done. ERR_INVALID names the
  * file and line, and *ret_setting the setting. */

@@ -22,9 +22,7 @@ extern const struct protocol imap_protocol;
  * no escaping. */
 extern const char *imap_jmap_url;
 
-/* imap.*: an array of imap_setting_count rows. */
 extern const struct setting imap_settings[];
-extern const size_t imap_setting_count;
 
 /* A listener for mail_store_listen: wakes the sessions that subscribe to the account. */
 void imap_account_changed(void *context, struct account_id account);

@@ -76,14 +76,10 @@ static bool when_asked(struct world *w, const char *command)
 static void given_settings(void)
 {
 	AUTO_OP(op, "test");
-	const struct {
-		const struct setting *rows;
-		size_t count;
-	} tables[] = {{net_settings, net_setting_count}, {session_settings, session_setting_count},
-		{password_settings, password_setting_count}, {imap_settings, imap_setting_count}};
+	const struct setting *tables[] = {
+		net_settings, session_settings, password_settings, imap_settings};
 	for (size_t t = 0; t < ARRAY_SIZE(tables); t++)
-		for (size_t i = 0; i < tables[t].count; i++) {
-			const struct setting *row = &tables[t].rows[i];
+		for (const struct setting *row = tables[t]; row->name; row++) {
 			const char *value = row->default_value;
 			if (strcmp(row->name, "password.memory") == 0)
 				value = "64 KiB";

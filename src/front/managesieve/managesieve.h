@@ -21,4 +21,3 @@ struct managesieve_config {
 extern struct managesieve_config managesieve_config;
 extern const struct protocol managesieve_protocol;
 extern const struct setting managesieve_settings[];
-extern const size_t managesieve_setting_count;

@@ -15,8 +15,8 @@ const struct setting managesieve_settings[] = {
 		.help = "Addresses for ManageSieve with implicit TLS."},
 	{"managesieve.idle_timeout", SETTING_DURATION, &managesieve_config.idle_timeout_ms, .default_value = "30 min", .min = 100, .max = 86400000, .reloadable = true,
 		.help = "Idle timeout after login."},
+	{},
 };
-const size_t managesieve_setting_count = ARRAY_SIZE(managesieve_settings);
 /* clang-format on */
 
 static const uint64_t login_timeout_ms = 180000;

@@ -17,7 +17,6 @@ struct pop3_service {
 
 extern const struct protocol pop3_protocol;
 extern const struct setting pop3_settings[];
-extern const size_t pop3_setting_count;
 
 /* From the settings: addresses to listen on, for session_listen. NULL: none. */
 struct pop3_addresses {

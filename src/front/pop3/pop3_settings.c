@@ -13,6 +13,6 @@ const struct setting pop3_settings[] = {
 		.help = "Maximum length of a command line. An OAuth token of 16 KiB needs 22 KiB."},
 	{"pop3.idle_timeout", SETTING_DURATION, &pop3_config.idle_timeout_ms, .default_value = "10 min", .min = 100, .max = 86400000, .reloadable = true,
 		.help = "Idle timeout. Messages marked for deletion are kept when it expires."},
+	{},
 };
-const size_t pop3_setting_count = ARRAY_SIZE(pop3_settings);
 /* clang-format on */

@@ -24,7 +24,6 @@ extern const struct protocol lmtp_protocol;
 MUST_CHECK struct error *smtp_check_settings(struct op *op, const char **ret_setting);
 
 extern const struct setting smtp_settings[];
-extern const size_t smtp_setting_count;
 
 /* From the settings: addresses to listen on, for session_listen. NULL: none. */
 struct smtp_addresses {

@@ -45,8 +45,8 @@ const struct setting smtp_settings[] = {
 		.help = "Addresses or networks of the spam gateways and backup MX hosts that pass on mail from outside. Their mail is not trusted, and is checked against the client that their Received fields name."},
 	{"submission.max_hold", SETTING_DURATION, &smtp_config.max_hold_ms, .default_value = "30 d", .min = 1000, .max = 31536000000, .reloadable = true,
 		.help = "Longest delay that a user may request with FUTURERELEASE."},
+	{},
 };
-const size_t smtp_setting_count = ARRAY_SIZE(smtp_settings);
 /* clang-format on */
 
 struct error *smtp_check_settings(struct op *op, const char **ret_setting)

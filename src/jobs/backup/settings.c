@@ -28,8 +28,8 @@ const struct setting backup_settings[] = {
 	S3_BUCKET_SETTINGS("backup.s3_", backup_config.s3),
 	{"backup.s3_extend_locks", SETTING_BOOL, &backup_config.extends_locks, .default_value = "yes", .help = "If the bucket has Object Lock with a default retention, each run locks the older packs that it uses again. An explicit yes also fails the run if no such retention can be read."},
 	{"backup.s3_read_versions", SETTING_BOOL, &backup_config.reads_versions, .default_value = "no", .help = "Read the oldest version of each object, to restore from a versioned bucket whose objects were deleted or overwritten. It implies backup.read_only."},
+	{},
 };
-const size_t backup_setting_count = ARRAY_SIZE(backup_settings);
 /* clang-format on */
 
 bool backup_is_configured(void)

@@ -19,7 +19,6 @@ struct backup_config {
 
 extern struct backup_config backup_config;
 extern const struct setting backup_settings[];
-extern const size_t backup_setting_count;
 
 bool backup_is_configured(void);
 

@@ -68,7 +68,7 @@ static struct account_id given_user(struct world *w, struct slice name)
 /* A lock-down replaces each password by a random one. */
 static void use_cheap_hashes(struct op *op)
 {
-	for (size_t i = 0; i < password_setting_count; i++) {
+	for (size_t i = 0; password_settings[i].name; i++) {
 		const struct setting *one = &password_settings[i];
 		const bool is_memory = strcmp(one->name, "password.memory") == 0;
 		assert_null(setting_store(

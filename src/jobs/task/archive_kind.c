@@ -45,8 +45,8 @@ static const char *directory;
 const struct setting archive_settings[] = {
 	{"export.directory", SETTING_TEXT, &directory, .default_value = "",
 		.help = "An existing directory for the archives that James's route for exporting mailboxes writes. Empty turns that route off."},
+	{},
 };
-const size_t archive_setting_count = ARRAY_SIZE(archive_settings);
 /* clang-format on */
 
 struct archive {

@@ -10,7 +10,6 @@ struct task;
 struct task_run;
 
 extern const struct setting archive_settings[];
-extern const size_t archive_setting_count;
 
 /* ERR_INVALID says why no such task can be started. */
 MUST_CHECK struct error *task_archive_check(struct op *op);

@@ -87,8 +87,8 @@ const struct setting task_settings[] = {
 		.help = "After a larger jump of the clock, or a longer downtime, the node pauses pruning, expiry and the erasure of deleted mail for three days. 0: never. Jumps of up to an hour are always accepted."},
 	{"tasks.scrub_interval", SETTING_DURATION, &task_intervals.scrub_ms, .default_value = "7 d", .max = 31536000000, .reloadable = true,
 		.help = "How often the scrub task verifies and repairs all accounts; 0: never."},
+	{},
 };
-const size_t task_setting_count = ARRAY_SIZE(task_settings);
 /* clang-format on */
 
 struct task_runner {

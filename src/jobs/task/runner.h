@@ -12,9 +12,7 @@ struct accounts;
 struct blob_store;
 struct search;
 
-/* tasks.* */
 extern const struct setting task_settings[];
-extern const size_t task_setting_count;
 
 /* Starts the threads. It copies `node` and borrows the rest. `search` is NULL without an index. */
 struct task_runner *task_runner_start(struct mail_store *store, struct accounts *accounts,

@@ -477,7 +477,7 @@ static const char *const addresses[ACCOUNTS] = {
 
 static void set(struct world *w, const char *name, const char *value)
 {
-	for (size_t i = 0; i < task_setting_count; i++)
+	for (size_t i = 0; task_settings[i].name; i++)
 		if (strcmp(task_settings[i].name, name) == 0)
 			assert_null(setting_store(
 				&w->mail.op, &task_settings[i], slice_from_cstr(value)));

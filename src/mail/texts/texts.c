@@ -26,8 +26,8 @@ static struct site_texts *installed;
 const struct setting site_text_settings[] = {
 	{"templates.file", SETTING_FILE, (void *)&path, .default_value = "", .reloadable = true,
 		.help = "YAML file with your own wording for bounces, delay warnings and quota warnings, by domain. A reload reads it again."},
+	{},
 };
-const size_t site_text_setting_count = ARRAY_SIZE(site_text_settings);
 /* clang-format on */
 
 static const char *const kind_names[TEXT_KIND_COUNT] = {"bounce", "delay", "quota"};

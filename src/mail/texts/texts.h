@@ -45,7 +45,6 @@ struct site_text site_text_make(struct arena *arena, enum text_kind kind,
 struct site_texts;
 
 extern const struct setting site_text_settings[];
-extern const size_t site_text_setting_count;
 
 /* ERR_INVALID: the templates have an error, which is reported as "line N: ...". */
 MUST_CHECK struct error *site_texts_parse(

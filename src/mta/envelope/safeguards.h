@@ -12,7 +12,6 @@ struct safeguards {
 
 extern struct safeguards safeguards;
 extern const struct setting safeguard_settings[];
-extern const size_t safeguard_setting_count;
 
 /* `flags` is a set of enum queue_mail_flag. Forwarding gives the mail our envelope sender, so we
  * vouch for it. */

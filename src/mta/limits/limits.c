@@ -22,8 +22,8 @@ const struct setting sending_limit_settings[] = {
 		.help = "A user's forward and Sieve redirects may send other people's mail to this many times the user's daily limit of recipients. Further mail stays in the mailbox. 0: no limit."},
 	{"outbound.brake", SETTING_BOOL, &sending_brake_is_on, .default_value = "yes", .reloadable = true,
 		.help = "Hold the mail of a login that suddenly sends like a thief. Turning it off releases no login."},
+	{},
 };
-const size_t sending_limit_setting_count = ARRAY_SIZE(sending_limit_settings);
 /* clang-format on */
 
 static struct slice scope_of(struct arena *arena, struct limit_owner owner)

@@ -7,7 +7,6 @@
 #include "users/directory/account.h"
 
 extern const struct setting sending_limit_settings[];
-extern const size_t sending_limit_setting_count;
 extern uint64_t sending_forward_factor;
 extern bool sending_brake_is_on;
 

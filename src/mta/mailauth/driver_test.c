@@ -65,7 +65,7 @@ static void load_records(struct op *op, const json_t *records, struct memory_res
 
 static struct error *load_settings(struct op *op, const json_t *given)
 {
-	for (size_t i = 0; i < mailauth_setting_count; i++) {
+	for (size_t i = 0; mailauth_settings[i].name; i++) {
 		const struct setting *setting = &mailauth_settings[i];
 		struct slice value = text_field(given, setting->name);
 		TRY(setting_store(

@@ -23,7 +23,6 @@ struct mailauth_config {
 
 extern struct mailauth_config mailauth_config;
 extern const struct setting mailauth_settings[];
-extern const size_t mailauth_setting_count;
 
 struct inbound_mail {
 	struct resolver *resolver;

@@ -37,6 +37,6 @@ const struct setting mailauth_settings[] = {
 		.help = "Sign mail from outbound.networks with the key of the nearest hosted domain above its From domain. If there is none, mail with a List-Id is signed for its envelope sender."},
 	{"tests.dkim_bits", SETTING_NUMBER, &dkim_new_domain_bits, .default_value = "2048", .min = DKIM_RSA_BITS_MIN, .max = DKIM_RSA_BITS_MAX, .reloadable = true,
 		.help = "For tests: the size of a new domain's key."},
+	{},
 };
-const size_t mailauth_setting_count = ARRAY_SIZE(mailauth_settings);
 /* clang-format on */

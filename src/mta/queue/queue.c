@@ -32,8 +32,8 @@ const struct setting queue_settings[] = {
 		.help = "Age at which health reports a message that is still held or being retried. 0 disables this."},
 	{"queue.lease", SETTING_DURATION, &queue_config.lease_ms, .default_value = "10 s", .min = 2000, .max = 600000,
 		.help = "In a cluster, how long a node may be silent before another takes over its queue. It must be the same on every node."},
+	{},
 };
-const size_t queue_setting_count = ARRAY_SIZE(queue_settings);
 /* clang-format on */
 
 struct queue *queue_new(

@@ -24,7 +24,6 @@ struct queue_config {
 
 extern struct queue_config queue_config;
 extern const struct setting queue_settings[];
-extern const size_t queue_setting_count;
 
 /* One group of recipients of a mail, as read from the store. */
 struct queue_item {

@@ -5,9 +5,7 @@
 #include "base/setting.h"
 #include "mta/repository/repository.h"
 
-/* The settings repository.*. */
 extern const struct setting repository_settings[];
-extern const size_t repository_setting_count;
 
 /* Empty fields match everything. */
 struct repository_filter {

@@ -17,8 +17,8 @@ static uint64_t retention_ms;
 const struct setting repository_settings[] = {
 	{"repository.retention", SETTING_DURATION, &retention_ms, .default_value = "30 d", .max = UINT64_C(3650) * 86400000, .reloadable = true,
 		.help = "How long mail stays in a repository, rounded up to the end of a day (UTC). 0 keeps it. Mail in errors never expires."},
+	{},
 };
-const size_t repository_setting_count = ARRAY_SIZE(repository_settings);
 /* clang-format on */
 
 /* The version is far below that of any delete, so this cannot bring a mail back. */

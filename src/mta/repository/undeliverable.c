@@ -28,8 +28,8 @@ const struct setting undeliverable_settings[] = {
 		.help = "How long the repository undeliverable keeps failed mail that cannot be returned, rounded up to the end of a day (UTC)."},
 	{"repository.undeliverable_per_day", SETTING_BYTES, &bytes_per_day, .default_value = "64 MiB", .max = MIB(512), .reloadable = true,
 		.help = "How much the repository undeliverable takes in a day; further mail is dropped. A mail counts as at least 64 KiB."},
+	{},
 };
-const size_t undeliverable_setting_count = ARRAY_SIZE(undeliverable_settings);
 /* clang-format on */
 
 static struct error *measure_today(struct op *op, struct mail_store *store, uint64_t *ret_bytes)

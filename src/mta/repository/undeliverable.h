@@ -9,7 +9,6 @@
 #define REPOSITORY_UNDELIVERABLE "undeliverable"
 
 extern const struct setting undeliverable_settings[];
-extern const size_t undeliverable_setting_count;
 extern uint64_t undeliverable_retention_ms;
 
 /* As repository_store. *ret_is_kept is false if today's room is used up. */

@@ -43,7 +43,6 @@ struct rules_options {
 };
 
 extern const struct setting rules_settings[];
-extern const size_t rules_setting_count;
 
 /* Checks the settings and the rules file. *ret_setting names the one at fault. */
 MUST_CHECK struct error *rules_check(struct op *op, const char **ret_setting);

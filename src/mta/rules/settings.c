@@ -22,6 +22,6 @@ const struct setting rules_settings[] = {
 		.help = "Prefix of the keys in Redis. Nodes with the same prefix share their counters."},
 	{"redis.timeout", SETTING_DURATION, &rules_config.redis_timeout_ms, .default_value = "250 ms", .min = 1, .max = 10000,
 		.help = "Timeout for one request to Redis. After a failure, a node uses its own counters until Redis responds again."},
+	{},
 };
-const size_t rules_setting_count = ARRAY_SIZE(rules_settings);
 /* clang-format on */

@@ -7,9 +7,7 @@
 struct resolver;
 struct scanners;
 
-/* The settings rspamd.* and milter.*. */
 extern const struct setting scan_settings[];
-extern const size_t scan_setting_count;
 
 /* ERR_INVALID: *ret_setting names the setting at fault. */
 MUST_CHECK struct error *scan_check(struct op *op, const char **ret_setting);

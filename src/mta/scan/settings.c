@@ -40,8 +40,8 @@ const struct setting scan_settings[] = {
 		.help = "Timeout for connecting and for each reply. A progress report restarts it."},
 	{"milter.on_failure", SETTING_CHOICE, &scan_config.milter.on_failure, .default_value = "defer", .choices = failures,
 		.help = "What happens to mail while a milter is down or slow."},
+	{},
 };
-const size_t scan_setting_count = ARRAY_SIZE(scan_settings);
 /* clang-format on */
 
 static struct error *parse_option(struct op *op, struct slice word, struct filter *milter)

@@ -10,6 +10,6 @@ const struct setting smime_settings[] = {
 		.help = "Certificates that are trusted for S/MIME, and their revocation lists. If it is set, signed mail is verified and gets the field X-SMIME-Status."},
 	{"smime.key_directory", SETTING_TEXT, (void *)&smime_config.key_directory, .default_value = "",
 		.help = "Directory of the files NAME.pem, each with a key and its certificates, for the rule action smime_sign."},
+	{},
 };
-const size_t smime_setting_count = ARRAY_SIZE(smime_settings);
 /* clang-format on */

@@ -12,7 +12,6 @@ struct smime_config {
 };
 extern struct smime_config smime_config;
 extern const struct setting smime_settings[];
-extern const size_t smime_setting_count;
 
 /* ---- Verifying ---- */
 

@@ -97,10 +97,9 @@ static json_t *make_attempt(json_t *request)
 	return results;
 }
 
-static struct error *store(
-	struct op *op, const struct setting *settings, size_t count, char **arguments)
+static struct error *store(struct op *op, const struct setting *settings, char **arguments)
 {
-	for (size_t i = 0; i < count; i++) {
+	for (size_t i = 0; settings[i].name; i++) {
 		struct slice value = slice_from_cstr(settings[i].default_value);
 		for (char **argument = arguments; *argument; argument++) {
 			struct slice rest = slice_from_cstr(*argument);
@@ -117,8 +116,8 @@ static struct error *store(
 static struct error *start(struct op *op, char **arguments, struct resolver **ret_resolver)
 {
 	const char *setting;
-	TRY(store(op, dns_settings, dns_setting_count, arguments));
-	TRY(store(op, transport_settings, transport_setting_count, arguments));
+	TRY(store(op, dns_settings, arguments));
+	TRY(store(op, transport_settings, arguments));
 	TRY(transport_check(op, &(bool){false}, &setting));
 	TRY(resolver_open(op, ret_resolver));
 	return transport_open(op, *ret_resolver, NULL, "mail.example.org", &transport);

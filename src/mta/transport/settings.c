@@ -57,8 +57,8 @@ const struct setting transport_settings[] = {
 		.help = "Timeout for the reply to the end of the data. A short one causes duplicates."},
 	{"outbound.idle_timeout", SETTING_DURATION, &transport_config.idle_timeout_ms, .default_value = "5 s", .max = 300000,
 		.help = "How long an idle connection is kept for further mail. 0 s disables reuse."},
+	{},
 };
-const size_t transport_setting_count = ARRAY_SIZE(transport_settings);
 
 const struct setting old_route_settings[] = {
 	{"move.mail_host", SETTING_LIST, &transport_config.old_host, .default_value = "",
@@ -67,6 +67,6 @@ const struct setting old_route_settings[] = {
 		.help = "Protocol of move.mail_host."},
 	{"move.mail_tls", SETTING_CHOICE, &transport_config.old_tls, .default_value = "opportunistic", .choices = route_tls_names,
 		.help = "TLS towards move.mail_host. starttls and implicit verify the certificate against outbound.ca_file."},
+	{},
 };
-const size_t old_route_setting_count = ARRAY_SIZE(old_route_settings);
 /* clang-format on */

@@ -76,9 +76,7 @@ struct transport_attempt {
 };
 
 extern const struct setting transport_settings[];
-extern const size_t transport_setting_count;
 extern const struct setting old_route_settings[];
-extern const size_t old_route_setting_count;
 
 /* The route to move.mail_host. */
 #define OLD_SERVER_ROUTE "old server"

@@ -44,8 +44,8 @@ const struct setting session_settings[] = {
 		.help = "Maximum delay of the response to a failed login."},
 	{"auth.max_failures", SETTING_NUMBER, &session_config.auth_failures, .default_value = "6", .min = 1, .max = 1000, .reloadable = true,
 		.help = "Maximum failed logins before a connection is closed."},
+	{},
 };
-const size_t session_setting_count = ARRAY_SIZE(session_settings);
 /* clang-format on */
 
 uint64_t session_shutdown_deadline_ns(void)

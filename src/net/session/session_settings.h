@@ -5,7 +5,6 @@
 #include "base/setting.h"
 
 extern const struct setting session_settings[];
-extern const size_t session_setting_count;
 
 /* The end of session.shutdown_grace if it begins now, on the monotonic clock. */
 uint64_t session_shutdown_deadline_ns(void);

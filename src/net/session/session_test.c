@@ -248,13 +248,9 @@ static char directory[] = "/tmp/session_test.XXXXXX";
 static void set(const char *name, const char *value)
 {
 	AUTO_OP(op, "test");
-	const struct {
-		const struct setting *rows;
-		size_t count;
-	} tables[] = {{net_settings, net_setting_count}, {session_settings, session_setting_count}};
+	const struct setting *tables[] = {net_settings, session_settings};
 	for (size_t t = 0; t < ARRAY_SIZE(tables); t++)
-		for (size_t i = 0; i < tables[t].count; i++) {
-			const struct setting *row = &tables[t].rows[i];
+		for (const struct setting *row = tables[t]; row->name; row++) {
 			/* Text settings are never freed, so main sets them only once. */
 			if (name ? strcmp(row->name, name) != 0 : row->type == SETTING_TEXT)
 				continue;

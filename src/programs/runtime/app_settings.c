@@ -35,8 +35,8 @@ const struct setting app_settings[] = {
 		.help = "For tests: how often the token in the bucket advances."},
 	{"tests.feature_level", SETTING_NUMBER, &app_config.feature_level, .default_value = "0", .max = 1000,
 		.help = "For tests: the feature level that the node claims to support."},
+	{},
 };
-const size_t app_setting_count = ARRAY_SIZE(app_settings);
 /* clang-format on */
 
 /* clang-format off */
@@ -49,8 +49,8 @@ const struct setting node_settings[] = {
 		.help = "Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
 	{"bus.poll_interval", SETTING_DURATION, &app_config.bus_poll_ms, .default_value = "0", .max = 3600000, .reloadable = true,
 		.help = "Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres and while another node lacks the bus."},
+	{},
 };
-const size_t node_setting_count = ARRAY_SIZE(node_settings);
 /* clang-format on */
 
 void app_apply_settings(void)

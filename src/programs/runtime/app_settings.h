@@ -24,9 +24,7 @@ struct app_config {
 
 extern struct app_config app_config;
 extern const struct setting app_settings[];
-extern const size_t app_setting_count;
 extern const struct setting node_settings[];
-extern const size_t node_setting_count;
 
 /* Applies the settings of the log and the clock. */
 void app_apply_settings(void);

@@ -15,9 +15,9 @@ static const struct setting rows[] = {
 		.reloadable = true, .help = "So many_things at most."},
 	{"mail.loud", SETTING_BOOL, &loud, .default_value = "no", .reloadable = true,
 		.help = "Loud or not."},
+	{},
 };
-static const size_t row_count = ARRAY_SIZE(rows);
-static const struct setting_group groups[] = {{rows, &row_count}};
+static const struct setting *const tables[] = {rows};
 
 struct world {
 	struct op op;
@@ -30,7 +30,7 @@ static int set_up(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
 	op_init(&w->op, "test");
-	w->config = config_new(groups, ARRAY_SIZE(groups));
+	w->config = config_new(tables, ARRAY_SIZE(tables));
 	snprintf(w->directory, sizeof(w->directory), "/tmp/holdfast-app-test-XXXXXX");
 	assert_non_null(mkdtemp(w->directory));
 	snprintf(w->file, sizeof(w->file), "%s/conf", w->directory);

@@ -33,8 +33,8 @@ const struct setting discovery_settings[] = {
 		.help = "The MX hosts of the policy, separated by commas; *.example.org is allowed. If server.name is among them, they are also the MX records to publish. Empty uses server.name."},
 	{"mta_sts.max_age", SETTING_DURATION, &discovery.max_age_ms, .default_value = "7 d", .min = 1000, .max = 31557600000,
 		.help = "How long other servers cache the policy."},
+	{},
 };
-const size_t discovery_setting_count = ARRAY_SIZE(discovery_settings);
 
 static const struct {
 	const char *setting;

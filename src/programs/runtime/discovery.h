@@ -8,7 +8,6 @@
 #include "front/http/document.h"
 
 extern const struct setting discovery_settings[];
-extern const size_t discovery_setting_count;
 
 MUST_CHECK struct error *discovery_check(struct op *op, const char **ret_setting);
 

@@ -26,8 +26,8 @@ static struct {
 const struct setting event_bus_settings[] = {
 	{"bus.kind", SETTING_CHOICE, &config.kind, .default_value = "auto", .choices = bus_kinds,
 		.help = "How nodes notify each other of changes: local (no notifications; each node polls), rabbitmq or postgresql. auto uses RabbitMQ if bus.hosts is set, and otherwise PostgreSQL if that is the engine."},
+	{},
 };
-const size_t event_bus_setting_count = ARRAY_SIZE(event_bus_settings);
 /* clang-format on */
 
 static bool is_rabbitmq(void)

@@ -7,7 +7,6 @@
 #include "storage/engine/engine.h"
 
 extern const struct setting event_bus_settings[];
-extern const size_t event_bus_setting_count;
 
 /* Validates the chosen bus's settings. On ERR_INVALID, *ret_setting names the faulty one. */
 MUST_CHECK struct error *event_bus_check(struct op *op, const char **ret_setting);

@@ -25,8 +25,8 @@ const struct setting listener_settings[] = {
 		.help = "Permissions of the Unix sockets in lmtp.listen, in octal. A client needs write permission."},
 	{"lmtp.socket_group", SETTING_TEXT, &socket_group, .default_value = "",
 		.help = "Group of the Unix sockets in lmtp.listen, such as postfix. Empty uses the group of the server's user."},
+	{},
 };
-const size_t listener_setting_count = ARRAY_SIZE(listener_settings);
 /* clang-format on */
 
 static const char *const settings[] = {"smtp.listen", "submission.listen", "submission.listen_tls",

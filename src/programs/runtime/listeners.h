@@ -20,7 +20,6 @@ struct fronts {
 };
 
 extern const struct setting listener_settings[];
-extern const size_t listener_setting_count;
 
 /* ERR_INVALID with file:line when a setting names no addresses to listen on, repeats one,
  * or wants TLS while there is no certificate. */

@@ -27,8 +27,8 @@ const struct setting memory_settings[] = {
 		.help = "A command or background step that holds more than this gets a temporary failure at its next read. 0 means unlimited. If it is not set, memory.limit determines it."},
 	{"memory.mailbox_cache", SETTING_BYTES, &snapshot_cache_bytes, .default_value = "512 MiB", .min = MIB(1), .max = 1099511627776,
 		.help = "Size of the cache for the UIDs and flags of mailboxes."},
+	{},
 };
-const size_t memory_setting_count = ARRAY_SIZE(memory_settings);
 /* clang-format on */
 
 /* A child for TLS or HTTPS takes about 0.6 MiB, so they get a seventh of the limit. Each attempt

@@ -5,7 +5,6 @@
 #include "base/config/config.h"
 
 extern const struct setting memory_settings[];
-extern const size_t memory_setting_count;
 
 /* After the settings are loaded. ERR_INVALID: memory.limit is wrong. */
 MUST_CHECK struct error *memory_plan_make(struct op *op, const struct config *config);

@@ -35,8 +35,8 @@ const struct setting search_index_settings[] = {
 		.help = "Number of account indexes kept open. Each uses up to 1 MiB of memory."},
 	{"search.fuzzy", SETTING_BOOL, &config.has_words, .default_value = "yes",
 		.help = "Also index words, as required for SEARCH FUZZY and relevancy order. This makes the index larger. Changing it rebuilds the indexes."},
+	{},
 };
-const size_t search_index_setting_count = ARRAY_SIZE(search_index_settings);
 /* clang-format on */
 
 static enum index_kind kind_in_force(bool is_embedded)

@@ -7,7 +7,6 @@
 #include "search/indexer/search.h"
 
 extern const struct setting search_index_settings[];
-extern const size_t search_index_setting_count;
 
 /* Validates the index's settings. On ERR_INVALID, *ret_setting names the faulty one. */
 MUST_CHECK struct error *search_index_check(struct op *op, const char **ret_setting);

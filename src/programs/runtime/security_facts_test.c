@@ -433,8 +433,7 @@ static int tear_down(void **state)
 static void use_cheap_hashes(void)
 {
 	AUTO_OP(op, "test");
-	for (const struct setting *one = password_settings;
-		one < password_settings + password_setting_count; one++) {
+	for (const struct setting *one = password_settings; one->name; one++) {
 		const bool is_memory = strcmp(one->name, "password.memory") == 0;
 		assert_null(setting_store(
 			&op, one, slice_from_cstr(is_memory ? "64 KiB" : one->default_value)));

@@ -143,8 +143,8 @@ const struct setting storage_settings[] = {
 		.help = "Number of accounts whose state is cached in memory."},
 	{"commit.cache_size", SETTING_BYTES, &commit_cache_bytes, .default_value = "1 GiB", .min = MIB(1), .max = 1099511627776, .reloadable = true,
 		.help = "Size of the cache for the state of accounts. Accounts with sessions stay longest."},
+	{},
 };
-const size_t storage_setting_count = ARRAY_SIZE(storage_settings);
 /* clang-format on */
 
 static struct error *check_webhooks(struct op *op, const char **ret_setting)

@@ -61,7 +61,6 @@ extern uint64_t storage_gc_interval_ms;
 /* This node cannot collect garbage at present, so the others take its shards. */
 extern atomic_bool storage_gc_is_stuck;
 extern const struct setting storage_settings[];
-extern const size_t storage_setting_count;
 
 /* Validates the chosen stores' settings. On ERR_INVALID, *ret_setting names the faulty one. */
 MUST_CHECK struct error *storage_check(struct op *op, const char **ret_setting);

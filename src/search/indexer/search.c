@@ -93,8 +93,8 @@ const struct setting search_settings[] = {
 		.help = "Media types that are not sent to Tika, separated by spaces; type/* matches all subtypes. Text parts are searched without Tika."},
 	{"search.attachments", SETTING_CHOICE, &search_config.attached_in, .default_value = "fuzzy", .choices = attached_choices, .reloadable = true,
 		.help = "Which search keys match attachments: fuzzy (only FUZZY TEXT and FUZZY BODY), or text (also TEXT and BODY, matching each search word as a word prefix)."},
+	{},
 };
-const size_t search_setting_count = ARRAY_SIZE(search_settings);
 /* clang-format on */
 
 /* ---- Attachments ---- */

@@ -12,9 +12,7 @@
 
 struct search;
 
-/* search.*: an array of search_setting_count rows. */
 extern const struct setting search_settings[];
-extern const size_t search_setting_count;
 
 /* Borrows the store, and takes ownership of the index. A NULL search stands for "no index" in the
  * life cycle and query functions. */

@@ -18,7 +18,6 @@ struct blob_s3_config {
 /* The configured settings. */
 extern struct blob_s3_config blob_s3_config, blob_fallback_s3_config;
 extern const struct setting blob_s3_settings[];
-extern const size_t blob_s3_setting_count;
 
 /* Sends no request yet. ERR_INVALID: the configuration cannot be used. */
 MUST_CHECK struct error *blob_s3_open(

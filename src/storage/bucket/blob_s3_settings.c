@@ -28,6 +28,6 @@ const struct setting blob_s3_settings[] = {
 	{"fallback_s3.prefix", SETTING_TEXT, &blob_fallback_s3_config.prefix, .default_value = "content/",
 		.help = "Prefix of every object name."},
 	S3_BUCKET_SETTINGS("fallback_s3.", blob_fallback_s3_config.client),
+	{},
 };
-const size_t blob_s3_setting_count = ARRAY_SIZE(blob_s3_settings);
 /* clang-format on */

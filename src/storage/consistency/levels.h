@@ -56,7 +56,6 @@ void levels_release(struct engine *engine, enum fallback_kind kind);
 /* ---- levels_settings.c ---- */
 
 extern const struct setting levels_settings[];
-extern const size_t levels_setting_count;
 
 /* Fills the configuration from the loaded settings, except for node_id. On ERR_INVALID,
  * *ret_setting names the faulty setting, for config_fault(). */

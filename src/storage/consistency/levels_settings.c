@@ -38,8 +38,8 @@ const struct setting levels_settings[] = {
 		.help = "Serial consistency of commits (lightweight transactions): local_serial, or serial across data centres."},
 	{"consistency.attempt_timeout", SETTING_DURATION, &config.attempt_timeout_ms, .default_value = "700 ms", .min = 10, .max = 60000,
 		.help = "Timeout of the first attempt before the fallback level is tried, and of each probe."},
+	{},
 };
-const size_t levels_setting_count = ARRAY_SIZE(levels_settings);
 /* clang-format on */
 
 static const struct levels_pair preset_levels[][FALLBACK_KIND_COUNT] = {

@@ -736,7 +736,7 @@ static void a_level_is_pinned_and_released_by_hand(void **state)
 
 static void store(struct world *w, const char *name, const char *value)
 {
-	for (size_t i = 0; i < levels_setting_count; i++)
+	for (size_t i = 0; levels_settings[i].name; i++)
 		if (!strcmp(levels_settings[i].name, name)) {
 			assert_null(
 				setting_store(&w->op, &levels_settings[i], slice_from_cstr(value)));
@@ -747,7 +747,7 @@ static void store(struct world *w, const char *name, const char *value)
 
 static void given_default_settings(struct world *w)
 {
-	for (size_t i = 0; i < levels_setting_count; i++)
+	for (size_t i = 0; levels_settings[i].name; i++)
 		store(w, levels_settings[i].name, levels_settings[i].default_value);
 }
 

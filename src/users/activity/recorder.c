@@ -31,8 +31,8 @@ const struct setting activity_settings[] = {
 		.help = "Keep the time and the client address of each user's last login with each protocol and app password for a year."},
 	{"activity.reports", SETTING_BOOL, &activity_config.reads_reports, .default_value = "yes", .reloadable = true,
 		.help = "Read the DMARC and TLS reports that arrive for a domain's postmaster, and keep their figures for 90 days."},
+	{},
 };
-const size_t activity_setting_count = ARRAY_SIZE(activity_settings);
 /* clang-format on */
 
 static struct {

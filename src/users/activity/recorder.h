@@ -12,7 +12,6 @@ struct activity_config {
 
 extern struct activity_config activity_config;
 extern const struct setting activity_settings[];
-extern const size_t activity_setting_count;
 
 /* A process has one recorder. recorder_stop() writes the pending rows, and may be called again. */
 void recorder_start(struct engine *engine);

@@ -73,10 +73,10 @@ static int set_up(void **state)
 	local.find_login = find_login;
 	local.renew_password = renew_password;
 	local.find_salt_key = find_salt_key;
-	for (size_t i = 0; i < password_setting_count; i++)
+	for (size_t i = 0; password_settings[i].name; i++)
 		assert_null(setting_store(&op, &password_settings[i],
 			slice_from_cstr(password_settings[i].default_value)));
-	for (size_t i = 0; i < password_setting_count; i++)
+	for (size_t i = 0; password_settings[i].name; i++)
 		if (strcmp(password_settings[i].name, "password.memory") == 0)
 			assert_null(setting_store(&op, &password_settings[i], SLICE("64 KiB")));
 		else if (strcmp(password_settings[i].name, "password.offer_scram") == 0)
@@ -248,7 +248,7 @@ static void scram_is_not_offered_where_the_settings_say_so(void **state)
 	struct op *op = *state;
 	struct sasl_terms private = terms(true, true), open = terms(false, false);
 	struct sasl_exchange *exchange;
-	for (size_t i = 0; i < password_setting_count; i++)
+	for (size_t i = 0; password_settings[i].name; i++)
 		if (strcmp(password_settings[i].name, "password.offer_scram") == 0)
 			assert_null(setting_store(op, &password_settings[i], SLICE("no")));
 	assert_string_equal(sasl_mechanisms(&private)[0], "PLAIN");

@@ -10,8 +10,8 @@ static const char *default_domain;
 const struct setting login_name_settings[] = {
 	{"auth.default_domain", SETTING_TEXT, &default_domain, .default_value = "",
 		.help = "Domain of login names that have none, so that alice logs in as alice@DOMAIN. Empty requires the full address."},
+	{},
 };
-const size_t login_name_setting_count = ARRAY_SIZE(login_name_settings);
 /* clang-format on */
 
 struct error *login_name_check_settings(struct op *op)

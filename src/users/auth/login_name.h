@@ -5,7 +5,6 @@
 #include "base/setting.h"
 
 extern const struct setting login_name_settings[];
-extern const size_t login_name_setting_count;
 
 /* ERR_INVALID: auth.default_domain is not a domain name. */
 MUST_CHECK struct error *login_name_check_settings(struct op *op);

@@ -48,8 +48,8 @@ const struct setting password_settings[] = {
 		.help = "Iteration count for new SCRAM keys. Clients repeat this work at every login."},
 	{"password.offer_scram", SETTING_BOOL, &config.offers_scram, .default_value = "no", .reloadable = true,
 		.help = "Offer SCRAM-SHA-256. A user with an imported password hash must first log in once without it, so leave it off until most have. It is not offered while move.imap is set."},
+	{},
 };
-const size_t password_setting_count = ARRAY_SIZE(password_settings);
 /* clang-format on */
 
 bool password_wants_scram(void)

@@ -9,7 +9,6 @@
 #include "base/setting.h"
 
 extern const struct setting password_settings[];
-extern const size_t password_setting_count;
 
 /* Returns the setting password.scram: whether SCRAM keys are stored. */
 bool password_wants_scram(void);

@@ -33,8 +33,8 @@ const struct setting login_settings[] = {
 		.help = "IMAP, POP3, SMTP, ManageSieve and JMAP take only app passwords and tokens. The web pages take a user's own password only with a code of two-step login."},
 	{"auth.administrators", SETTING_LIST, &login_config.administrators, .default_value = "",
 		.help = "Addresses of the users who may log in as any other user, separated by commas."},
+	{},
 };
-const size_t login_setting_count = ARRAY_SIZE(login_settings);
 
 const struct setting oidc_settings[] = {
 	{"oidc.issuer", SETTING_TEXT, &oidc_config.issuer, .default_value = "",
@@ -83,8 +83,8 @@ const struct setting oidc_settings[] = {
 		.help = "The value of oidc.role_claim that grants the role operate."},
 	{"oidc.read_role", SETTING_TEXT, &oidc_config.read_role, .default_value = "holdfast-read",
 		.help = "The value of oidc.role_claim that grants the role read."},
+	{},
 };
-const size_t oidc_setting_count = ARRAY_SIZE(oidc_settings);
 /* clang-format on */
 
 bool login_list_next(struct slice *rest, struct slice *ret_item)

@@ -29,7 +29,6 @@ struct oidc_config {
 extern struct login_config login_config;
 extern struct oidc_config oidc_config;
 extern const struct setting login_settings[], oidc_settings[];
-extern const size_t login_setting_count, oidc_setting_count;
 
 /* Takes the next non-empty item off a comma-separated list. */
 bool login_list_next(struct slice *rest, struct slice *ret_item);

@@ -21,7 +21,6 @@ struct account_config {
 
 extern struct account_config account_config;
 extern const struct setting account_settings[];
-extern const size_t account_setting_count;
 
 /* Borrows the store, and installs its quota lookup. */
 struct accounts *accounts_new(struct mail_store *store);

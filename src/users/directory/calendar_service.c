@@ -18,9 +18,9 @@ static const char *status_path;
 const struct setting calendar_settings[] = {
 	{"calendars.status_path", SETTING_TEXT, &status_path, .default_value = "",
 		.help = "The file in which the calendar service reports its problems. The set-up of calendars sets it. The server then checks that service's logins, and tells clients of it."},
+	{},
 };
 /* clang-format on */
-const size_t calendar_setting_count = ARRAY_SIZE(calendar_settings);
 
 bool calendars_are_set_up(void)
 {

@@ -8,7 +8,6 @@
 #include "users/directory/account.h"
 
 extern const struct setting calendar_settings[];
-extern const size_t calendar_setting_count;
 
 bool calendars_are_set_up(void);
 

@@ -375,8 +375,8 @@ const struct setting account_settings[] = {
 		.default_value = "",
 		.help = "Local part, such as postmaster, whose recipients may set their domain's "
 			"quotas over IMAP (QUOTASET). Empty disables this."},
+	{},
 };
-const size_t account_setting_count = ARRAY_SIZE(account_settings);
 
 struct accounts *accounts_new(struct mail_store *store)
 {

@@ -15,4 +15,3 @@ struct sieve_config {
 
 extern struct sieve_config sieve_config;
 extern const struct setting sieve_settings[];
-extern const size_t sieve_setting_count;

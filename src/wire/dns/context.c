@@ -24,8 +24,8 @@ const struct setting dns_settings[] = {
 		.help = "File with the DNSSEC trust anchor as DS or DNSKEY records. The value off disables validation, and with it DANE."},
 	{"dns.timeout", SETTING_DURATION, &dns_config.timeout_ms, .default_value = "10 s", .min = 100, .max = 120000,
 		.help = "Timeout of one DNS lookup."},
+	{},
 };
-const size_t dns_setting_count = ARRAY_SIZE(dns_settings);
 /* clang-format on */
 
 /* libunbound would answer for these itself. */

@@ -53,7 +53,7 @@ static struct error *start(struct op *op, char **arguments, struct resolver **re
 		struct slice value = slice_from_cstr(*arguments);
 		struct slice name;
 		(void)slice_split(&value, '=', &name);
-		for (size_t i = 0; i < dns_setting_count; i++)
+		for (size_t i = 0; dns_settings[i].name; i++)
 			if (slice_equal(name, slice_from_cstr(dns_settings[i].name)))
 				TRY(setting_store(op, &dns_settings[i], value));
 	}

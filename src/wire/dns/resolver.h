@@ -6,7 +6,6 @@
 #include "wire/dns/dns.h"
 
 extern const struct setting dns_settings[];
-extern const size_t dns_setting_count;
 
 /* Checks the settings and the trust anchor. *ret_setting names the one at fault. */
 MUST_CHECK struct error *resolver_check(struct op *op, const char **ret_setting);

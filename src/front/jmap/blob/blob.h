@@ -8,7 +8,6 @@
 #include "mail/store/content/download.h"
 
 extern const struct setting jmap_blob_settings[];
-extern const size_t jmap_blob_setting_count;
 
 /* ---- Outside a request. ERR_NOT_FOUND: the user has no such account, or no such blob. ---- */
 

@@ -23,29 +23,15 @@ METRIC_COUNTER(evicted, "jmap_uploads_evicted_total",
 static uint64_t lifetime_ms = DAY_MS;
 static uint64_t quota_bytes = MIB(500);
 
+/* clang-format off */
 const struct setting jmap_blob_settings[] = {
-	{
-		.name = "jmap.upload_lifetime",
-		.type = SETTING_DURATION,
-		.target = &lifetime_ms,
-		.default_value = "1 d",
-		.min = DAY_MS / 24,
-		.max = UPLOAD_DAYS_MAX * DAY_MS,
-		.reloadable = true,
-		.help = "How long an upload can be used. A shorter content.grace takes precedence.",
-	},
-	{
-		.name = "jmap.upload_quota",
-		.type = SETTING_BYTES,
-		.target = &quota_bytes,
-		.default_value = "500 MiB",
-		.min = KIB(1),
-		.max = UINT64_C(1) << 40,
-		.reloadable = true,
-		.help = "Total size of one user's uploads. A new upload displaces the oldest ones.",
-	},
+	{"jmap.upload_lifetime", SETTING_DURATION, &lifetime_ms, .default_value = "1 d", .min = DAY_MS / 24, .max = UPLOAD_DAYS_MAX * DAY_MS, .reloadable = true,
+		.help = "How long an upload can be used. A shorter content.grace takes precedence."},
+	{"jmap.upload_quota", SETTING_BYTES, &quota_bytes, .default_value = "500 MiB", .min = KIB(1), .max = UINT64_C(1) << 40, .reloadable = true,
+		.help = "Total size of one user's uploads. A new upload displaces the oldest ones."},
+	{},
 };
-const size_t jmap_blob_setting_count = ARRAY_SIZE(jmap_blob_settings);
+/* clang-format on */
 
 static struct error *write_row(struct op *op, struct mail_store *store, struct account_id user,
 	struct blob_id id, const struct upload *upload)

@@ -58,8 +58,8 @@ const struct setting jmap_settings[] = {
 		.help = "Allows push subscriptions to reach loopback, private and link-local addresses. Every user can then make the server send requests into your network."},
 	{"jmap.push_ca_file", SETTING_CERTIFICATE_FILE, &jmap_config.push_ca_file, .default_value = "",
 		.help = "CA certificates for push services. Empty uses those of the system."},
+	{},
 };
-const size_t jmap_setting_count = ARRAY_SIZE(jmap_settings);
 /* clang-format on */
 
 bool jmap_is_served(void)

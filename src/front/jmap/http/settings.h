@@ -21,7 +21,6 @@ struct jmap_config {
 
 extern struct jmap_config jmap_config;
 extern const struct setting jmap_settings[];
-extern const size_t jmap_setting_count;
 
 /* Does this node listen for JMAP? */
 bool jmap_is_served(void);

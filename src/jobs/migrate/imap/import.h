@@ -13,9 +13,7 @@
 #define IMPORT_PATTERNS_MAX 64
 #define IMPORT_CA_MAX KIB(16)
 
-/* import.* */
 extern const struct setting import_settings[];
-extern const size_t import_setting_count;
 
 /* ---- The request ---- */
 

@@ -25,8 +25,8 @@ const struct setting import_settings[] = {
 		.help = "Read timeout for the remote server."},
 	{"import.give_up", SETTING_DURATION, &import_limits.give_up_ms, .default_value = "10 min", .max = 604800000, .reloadable = true,
 		.help = "An import or export fails, and discards the password, after the remote server has been unreachable for this long."},
+	{},
 };
-const size_t import_setting_count = ARRAY_SIZE(import_settings);
 /* clang-format on */
 
 struct importing *importing_new(

@@ -10,8 +10,8 @@ static bool records_addresses = true;
 /* clang-format off */
 const struct setting attribution_settings[] = {
 	{"journal.addresses", SETTING_BOOL, &records_addresses, .default_value = "yes", .reloadable = true, .help = "Record the client's IP address with each change of an account, for holdfastctl journal."},
+	{},
 };
-const size_t attribution_setting_count = ARRAY_SIZE(attribution_settings);
 /* clang-format on */
 
 static struct folder_state state_of(const struct account_mailbox *row)

@@ -5,9 +5,7 @@
 #include "base/setting.h"
 #include "storage/commit/commit.h"
 
-/* The journal.* settings. */
 extern const struct setting attribution_settings[];
-extern const size_t attribution_setting_count;
 
 /* Implements commit_rules.describe. It calls account_rows_describe(), and also adds the LOG_JOURNAL
  * items. */

@@ -26,7 +26,6 @@ struct opensearch_options {
 /* The options from the settings, except for `rules`. */
 extern struct opensearch_options opensearch_config;
 extern const struct setting opensearch_settings[];
-extern const size_t opensearch_setting_count;
 
 /* Returns ERR_INVALID for unusable options. Sends nothing, so OpenSearch may start later. */
 MUST_CHECK struct error *opensearch_open(

@@ -26,6 +26,6 @@ const struct setting opensearch_settings[] = {
 		.help = "Number of shards in newly created indexes. Each account is stored in one shard."},
 	{"opensearch.replicas", SETTING_NUMBER, &opensearch_config.replicas, .default_value = "1", .max = 10,
 		.help = "Number of replicas of each shard in newly created indexes."},
+	{},
 };
-const size_t opensearch_setting_count = ARRAY_SIZE(opensearch_settings);
 /* clang-format on */

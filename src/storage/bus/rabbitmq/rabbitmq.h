@@ -36,7 +36,6 @@ struct rabbitmq_options {
 };
 
 extern const struct setting rabbitmq_settings[];
-extern const size_t rabbitmq_setting_count;
 
 /* Returns true if bus.hosts is set. */
 bool rabbitmq_is_configured(void);

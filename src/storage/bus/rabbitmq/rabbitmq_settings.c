@@ -55,8 +55,8 @@ const struct setting rabbitmq_settings[] = {
 		.help = "Heartbeat interval (whole seconds). A connection that is silent for twice this long is closed."},
 	{"bus.reconnect_max", SETTING_DURATION, &config.reconnect_max_ms, .default_value = "10 s", .min = 100, .max = 600000,
 		.help = "Maximum delay between connection attempts. The first delay is 100 ms."},
+	{},
 };
-const size_t rabbitmq_setting_count = ARRAY_SIZE(rabbitmq_settings);
 /* clang-format on */
 
 bool rabbitmq_is_configured(void)

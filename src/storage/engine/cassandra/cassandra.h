@@ -21,7 +21,6 @@ struct cassandra_options {
 
 /* The cassandra.* settings. Their strings live as long as the process. */
 extern const struct setting cassandra_settings[];
-extern const size_t cassandra_setting_count;
 
 /* ERR_INVALID says which setting is wrong, and why. */
 MUST_CHECK struct error *cassandra_read_settings(

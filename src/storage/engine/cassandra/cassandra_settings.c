@@ -73,8 +73,8 @@ const struct setting cassandra_settings[] = {
 		.help = "Heartbeat interval on idle connections."},
 	{"cassandra.speculative_delay", SETTING_DURATION, &config.speculative_delay_ms, .default_value = "0 ms", .max = 60000,
 		.help = "Delay before a read or an idempotent write is also sent to a second host (speculative execution). 0 disables it."},
+	{},
 };
-const size_t cassandra_setting_count = ARRAY_SIZE(cassandra_settings);
 /* clang-format on */
 
 /* Splits a comma-separated list into C strings, without the spaces around them. */

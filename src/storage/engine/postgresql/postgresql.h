@@ -24,7 +24,6 @@ struct postgresql_options {
 };
 
 extern const struct setting postgresql_settings[];
-extern const size_t postgresql_setting_count;
 /* The operator has set postgresql.replication, and so knows what a promotion may lose. */
 extern _Atomic bool postgresql_mode_is_chosen;
 

@@ -30,8 +30,8 @@ const struct setting postgresql_settings[] = {
 		.help = "Connection timeout for each host."},
 	{"postgresql.request_timeout", SETTING_DURATION, &config.request_timeout_ms, .default_value = "10 s", .min = 50, .max = 600000,
 		.help = "Timeout of each statement. After it, the node cancels the statement and tries the next host."},
+	{},
 };
-const size_t postgresql_setting_count = ARRAY_SIZE(postgresql_settings);
 /* clang-format on */
 
 struct error *postgresql_read_settings(

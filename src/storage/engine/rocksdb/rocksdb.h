@@ -20,7 +20,6 @@ struct rocksdb_limits {
 /* The configured limits. */
 extern struct rocksdb_limits rocksdb_limits;
 extern const struct setting rocksdb_settings[];
-extern const size_t rocksdb_setting_count;
 
 /* `engine_failed` is called at most once, from any thread, when the engine stops accepting
  * writes. */

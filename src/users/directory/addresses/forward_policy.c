@@ -11,8 +11,8 @@ struct forward_policy forward_policy;
 const struct setting forward_policy_settings[] = {
 	{"accounts.max_outside_forwards", SETTING_NUMBER, &forward_policy.outside_targets_max, .default_value = "10", .max = 1000, .reloadable = true,
 		.help = "Maximum addresses in other domains that one user's forward can be set to. 0: no limit."},
+	{},
 };
-const size_t forward_policy_setting_count = ARRAY_SIZE(forward_policy_settings);
 /* clang-format on */
 
 struct error *forward_count_outside(struct op *op, struct accounts *accounts,

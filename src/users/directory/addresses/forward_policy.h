@@ -12,7 +12,6 @@ struct forward_policy {
 
 extern struct forward_policy forward_policy;
 extern const struct setting forward_policy_settings[];
-extern const size_t forward_policy_setting_count;
 
 /* Counts the targets that are in other domains. The targets are as the caller gives them, not in
  * their stored form. */

@@ -79,8 +79,8 @@ const struct setting ldap_settings[] = {
 		.help = "Timeout for connecting to one LDAP server, and for each request."},
 	{"ldap.cache_time", SETTING_DURATION, &ldap_config.cache_ms, .default_value = "10 s", .max = 3600000,
 		.help = "How long a node reuses the result of a search. 0 disables the cache."},
+	{},
 };
-const size_t ldap_setting_count = ARRAY_SIZE(ldap_settings);
 /* clang-format on */
 
 static const char *choose(const char *given, const char *preset)

@@ -23,7 +23,6 @@ struct ldap_config {
 
 extern struct ldap_config ldap_config;
 extern const struct setting ldap_settings[];
-extern const size_t ldap_setting_count;
 
 /* The preset with the operator's changes. NULL members: there is no such filter or attribute. */
 struct ldap_layout ldap_settings_layout(void);

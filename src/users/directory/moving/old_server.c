@@ -48,8 +48,8 @@ const struct setting old_server_settings[] = {
 		.help = "Store a hash of a user's own password when the old server accepts it, even if the user has none here. A hash that is here is always kept current."},
 	{"move.follow_interval", SETTING_DURATION, &old_server.follow_ms, .default_value = "15 min", .max = 86400000,
 		.help = "How often mail that still reaches the old server is fetched for moved users. 0 s: only on command."},
+	{},
 };
-const size_t old_server_setting_count = ARRAY_SIZE(old_server_settings);
 /* clang-format on */
 
 struct error *old_server_ca(struct op *op, struct slice *ret_pem)

@@ -19,7 +19,6 @@ struct old_server_config {
 
 extern struct old_server_config old_server;
 extern const struct setting old_server_settings[];
-extern const size_t old_server_setting_count;
 
 static inline bool old_server_is_set(void)
 {
