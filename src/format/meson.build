@@ -46,6 +46,11 @@ sources += files(
   'text/utf7.c',
   'user_sheet.c',
 )
+sources += custom_target(
+  output: 'html_entities.c',
+  command: find_program('../../tools/generate-html-entities'),
+  capture: true,
+)
 
 unit_tests += {
   'format_list_fields': files('list_fields_test.c'),

@@ -5,18 +5,12 @@
 #include <unicode/utf8.h>
 
 #include "base/hex.h"
+#include "format/text/html_entities.h"
 
 /* Of any name, and of one that may lack its semicolon. */
 #define NAME_MAX_LENGTH 31
 #define LEGACY_NAME_MAX_LENGTH 6
 #define CODE_MAX 0x10ffff
-
-static const struct entity {
-	const char *name; /* with its semicolon, and once more without where that is allowed */
-	const char *utf8;
-} entities[] = {
-#include "format/text/html_entities.inc"
-};
 
 /* References from 128 to 159 mean the characters of Windows-1252 in practice. */
 static const uint16_t windows_1252[] = {0x20ac, 0x81, 0x201a, 0x192, 0x201e, 0x2026, 0x2020, 0x2021,
@@ -27,23 +21,24 @@ static_assert(ARRAY_SIZE(windows_1252) == 0xa0 - 0x80, "a character is missing")
 static int compare_name(const void *name, const void *entity)
 {
 	return slice_compare(*(const struct slice *)name,
-		slice_from_cstr(((const struct entity *)entity)->name));
+		slice_from_cstr(((const struct html_entity *)entity)->name));
 }
 
-static const struct entity *find_name(struct slice name)
+static const struct html_entity *find_name(struct slice name)
 {
-	return bsearch(&name, entities, ARRAY_SIZE(entities), sizeof(*entities), compare_name);
+	return bsearch(
+		&name, html_entities, html_entity_count, sizeof(*html_entities), compare_name);
 }
 
 /* The longest name that the text after the "&" begins with. In an attribute, "&copy=1" is part of a
  * URL. */
-static const struct entity *read_named(struct slice text, bool in_attribute)
+static const struct html_entity *read_named(struct slice text, bool in_attribute)
 {
 	size_t len = 0;
 	while (len < text.len && len <= NAME_MAX_LENGTH &&
 		(ascii_is_alpha(AT(text, len)) || ascii_is_digit(AT(text, len))))
 		len++;
-	const struct entity *entity = NULL;
+	const struct html_entity *entity = NULL;
 	struct slice after = slice_from(text, len);
 	if (slice_starts_with(after, SLICE(";")))
 		entity = find_name(slice_range(text, 0, len + 1));
@@ -80,7 +75,7 @@ bool html_entity_decode(struct slice text, bool in_attribute, size_t *ret_length
 {
 	uint32_t code;
 	if (!slice_starts_with(text, SLICE("&#"))) {
-		const struct entity *entity = read_named(slice_from(text, 1), in_attribute);
+		const struct html_entity *entity = read_named(slice_from(text, 1), in_attribute);
 		if (!entity)
 			return false;
 		*ret_length = 1 + strlen(entity->name);
