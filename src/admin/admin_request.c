@@ -115,8 +115,8 @@ struct slice admin_folder_path(struct admin_request *request, struct slice path)
 	const size_t end = slice_find_char(path, '/');
 	if (!slice_equal_nocase(slice_range(path, 0, end), SLICE("INBOX")))
 		return path;
-	return slice_from_cstr(arena_printf(
-		&request->op.arena, "INBOX" SLICE_FMT, SLICE_ARG(slice_from(path, end))));
+	return slice_printf(
+		&request->op.arena, "INBOX" SLICE_FMT, SLICE_ARG(slice_from(path, end)));
 }
 
 struct error *admin_path_user(struct admin_request *request, struct user_info *ret_user)
@@ -172,7 +172,7 @@ struct error *admin_may_see(struct admin_request *request, struct slice name)
 		return NULL;
 	/* Give a bare domain a local part, so that address_normalise accepts it. */
 	if (slice_find_char(name, '@') == name.len)
-		name = slice_from_cstr(arena_printf(&op->arena, "x@" SLICE_FMT, SLICE_ARG(name)));
+		name = slice_printf(&op->arena, "x@" SLICE_FMT, SLICE_ARG(name));
 	struct error *err = address_normalise(op, request->context->accounts, name, &address);
 	if (!err && domain_set_has(own, address.domain))
 		return NULL;

@@ -41,7 +41,7 @@ static json_t *session_json(struct admin_request *request, const struct session_
 /* The number is zero-padded, so that cursors sort like the numbers. */
 static struct slice cursor_of(struct arena *arena, const struct session_info *info)
 {
-	return slice_from_cstr(arena_printf(arena, "%020llu", (unsigned long long)info->number));
+	return slice_printf(arena, "%020llu", (unsigned long long)info->number);
 }
 
 static struct error *list_sessions(struct admin_request *request)

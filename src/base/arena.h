@@ -44,6 +44,7 @@ char *arena_cstr(struct arena *arena, struct slice bytes);
 
 char *arena_printf(struct arena *arena, const char *format, ...) PRINTF_LIKE(2, 3);
 char *arena_vprintf(struct arena *arena, const char *format, va_list args) PRINTF_LIKE(2, 0);
+struct slice slice_printf(struct arena *arena, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* The size of `count` elements. An overflow gives SIZE_MAX, which no allocation can have. */
 static inline size_t array_bytes(size_t count, size_t element_size)

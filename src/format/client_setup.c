@@ -19,8 +19,8 @@ size_t client_setup_names(struct arena *arena, const struct client_setup *setup,
 	size_t count = 0;
 	for (size_t i = 0; i < CLIENT_NAMES_MAX && setup->ports[CLIENT_JMAP_TLS]; i++)
 		if (labels[i])
-			ret_names[count++] = slice_from_cstr(
-				arena_printf(arena, "%s." SLICE_FMT, labels[i], SLICE_ARG(domain)));
+			ret_names[count++] =
+				slice_printf(arena, "%s." SLICE_FMT, labels[i], SLICE_ARG(domain));
 	return count;
 }
 

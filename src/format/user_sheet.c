@@ -178,8 +178,8 @@ static struct slice name_of(struct arena *arena, const struct slice *cells)
 	struct slice given = cells[NAME];
 	struct buf name = buf_in(arena);
 	if (!given.len)
-		given = slice_trim(slice_from_cstr(arena_printf(arena, SLICE_FMT " " SLICE_FMT,
-			SLICE_ARG(cells[FIRST_NAME]), SLICE_ARG(cells[LAST_NAME]))));
+		given = slice_trim(slice_printf(arena, SLICE_FMT " " SLICE_FMT,
+			SLICE_ARG(cells[FIRST_NAME]), SLICE_ARG(cells[LAST_NAME])));
 	for (size_t i = 0; i < given.len; i++)
 		buf_append_char(&name, (char)((uint8_t)AT(given, i) < ' ' ? ' ' : AT(given, i)));
 	return buf_as_slice(&name);

@@ -41,8 +41,7 @@ static struct slice text_of(struct world *w, const char *text)
 static void put(
 	struct world *w, const char *partition, uint32_t key, const char *value, uint64_t version)
 {
-	struct mutations list;
-	mutations_init(&list, &w->op.arena);
+	struct mutations list = {.arena = &w->op.arena};
 	mutations_put(&list, &mailbox_map_table, text_of(w, partition),
 		key_u32_row(&w->op.arena, key), text_of(w, value), version);
 	assert_null(engine_write(w->engine, &w->op, list.items, list.count, DURABLE));
@@ -50,8 +49,7 @@ static void put(
 
 static void del(struct world *w, const char *partition, uint32_t key, uint64_t version)
 {
-	struct mutations list;
-	mutations_init(&list, &w->op.arena);
+	struct mutations list = {.arena = &w->op.arena};
 	mutations_delete(&list, &mailbox_map_table, text_of(w, partition),
 		key_u32_row(&w->op.arena, key), version);
 	assert_null(engine_write(w->engine, &w->op, list.items, list.count, DURABLE));
@@ -137,8 +135,7 @@ static void many_rows_are_read_at_once(void **state)
 	struct world *w = *state;
 	enum { ROWS = 150 };
 	struct engine_read reads[ROWS + 1] = {0};
-	struct mutations list;
-	mutations_init(&list, &w->op.arena);
+	struct mutations list = {.arena = &w->op.arena};
 	for (uint32_t i = 0; i < ROWS; i++) {
 		struct engine_read *read = &reads[i];
 		read->table = &mailbox_map_table;
@@ -221,8 +218,7 @@ static struct slice static_row(struct world *w, uint64_t modseq, uint64_t used_b
 static struct error *cas(struct world *w, struct op *op, struct slice expected, uint64_t modseq,
 	uint64_t used_bytes, bool with_log, struct slice *ret_current)
 {
-	struct mutations list;
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	struct slice partition = SLICE("account");
 	struct account_static row = {.modseq = modseq, .used_bytes = used_bytes};
 	mutations_put(&list, &account_table, partition, SLICE_NONE,
@@ -281,8 +277,7 @@ static void a_cas_deletes_rows_too(void **state)
 	struct world *w = *state;
 	struct slice current;
 	assert_null(cas(w, &w->op, SLICE_NONE, 1, 0, true, &current));
-	struct mutations list;
-	mutations_init(&list, &w->op.arena);
+	struct mutations list = {.arena = &w->op.arena};
 	struct slice partition = SLICE("account");
 	mutations_put(&list, &account_table, partition, SLICE_NONE, static_row(w, 2, 0), 0);
 	mutations_delete(&list, &account_table, partition, key_account_log(&w->op.arena, 1), 0);
@@ -304,8 +299,7 @@ static void an_atomic_engine_writes_plain_rows_with_a_cas_or_not_at_all(void **s
 	struct world *w = *state;
 	if (!engine_is_atomic(w->engine))
 		return;
-	struct mutations also;
-	mutations_init(&also, &w->op.arena);
+	struct mutations also = {.arena = &w->op.arena};
 	mutations_put(&also, &mailbox_map_table, SLICE("m"), key_u32_row(&w->op.arena, 1),
 		SLICE("with it"), 5);
 	struct mutation change = {.table = &account_table,
@@ -372,8 +366,7 @@ static void what_was_written_is_there_after_reopening(void **state)
 static void large_values_come_back_whole(void **state)
 {
 	struct world *w = *state;
-	struct mutations list;
-	mutations_init(&list, &w->op.arena);
+	struct mutations list = {.arena = &w->op.arena};
 	size_t size = MIB(1);
 	char *bytes = arena_alloc(&w->op.arena, size);
 	for (size_t i = 0; i < size; i++)
@@ -405,8 +398,7 @@ static struct error *try_increment(
 	struct slice partition = SLICE("account");
 	struct account_static before = {.modseq = seen};
 	struct account_static after = {.modseq = seen + 1};
-	struct mutations list;
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	mutations_put(&list, &account_table, partition, SLICE_NONE,
 		row_encode_in(&op->arena, &account_static_row, &after), 0);
 	mutations_put(&list, &account_table, partition, key_account_log(&op->arena, seen + 1),

@@ -82,8 +82,7 @@ static int tear_down(void **state)
 
 static struct error *put(struct world *w, const char *value, uint64_t version, enum level level)
 {
-	struct mutations list;
-	mutations_init(&list, &w->op.arena);
+	struct mutations list = {.arena = &w->op.arena};
 	mutations_put(
 		&list, &mailbox_map_table, SLICE("p"), SLICE("k"), slice_from_cstr(value), version);
 	return w->store->ops->write(w->store, &w->op, list.items, list.count, level, &w->failure);
@@ -108,8 +107,7 @@ static struct slice static_row(struct world *w, uint64_t modseq)
 static struct error *change_modseq(
 	struct world *w, uint64_t expected, uint64_t modseq, enum level commit_level)
 {
-	struct mutations list;
-	mutations_init(&list, &w->op.arena);
+	struct mutations list = {.arena = &w->op.arena};
 	mutations_put(&list, &account_table, SLICE("p"), SLICE_NONE, static_row(w, modseq), 0);
 	mutations_put(&list, &account_table, SLICE("p"), key_account_log(&w->op.arena, modseq),
 		SLICE("log"), 0);

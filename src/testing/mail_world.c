@@ -72,11 +72,10 @@ size_t mail_world_locations(struct mail_world *w, struct message_id message)
 
 void mail_world_lose_location(struct mail_world *w, struct message_id message)
 {
-	struct mutations gone;
 	struct engine_rows rows;
 	read_places(w, message, &rows);
 	assert_int_equal(rows.count, 1);
-	mutations_init(&gone, &w->op.arena);
+	struct mutations gone = {.arena = &w->op.arena};
 	mutations_delete(&gone, &message_table, key_id(&w->op.arena, message.uuid),
 		rows.rows[0].key, rows.rows[0].version);
 	assert_null(engine_write(w->engine, &w->op, gone.items, gone.count, DURABLE));

@@ -31,9 +31,8 @@ static void fill(const struct table *table, struct slice partition)
 {
 	for (uint32_t first = 0; first < deletes + 2; first += AT_ONCE) {
 		AUTO_OP(op, "fill");
-		struct mutations puts, gone;
-		mutations_init(&puts, &op.arena);
-		mutations_init(&gone, &op.arena);
+		struct mutations puts = {.arena = &op.arena};
+		struct mutations gone = {.arena = &op.arena};
 		for (uint32_t i = first; i < MIN_OF(first + AT_ONCE, deletes + 2); i++) {
 			if (i < 2 || i >= deletes)
 				mutations_put(&puts, table, partition, key_u32_row(&op.arena, i),

@@ -31,13 +31,12 @@ static unsigned further_users;
 
 static struct slice address_of(struct op *op, unsigned user)
 {
-	return slice_from_cstr(arena_printf(&op->arena, "user%u@example.org", user));
+	return slice_printf(&op->arena, "user%u@example.org", user);
 }
 
 static struct password_record password_of(struct op *op, unsigned number)
 {
-	return (struct password_record){
-		.password = slice_from_cstr(arena_printf(&op->arena, "%u", number))};
+	return (struct password_record){.password = slice_printf(&op->arena, "%u", number)};
 }
 
 static bool works(struct sim_world *w, struct op *op, const char *what, const struct error *err)

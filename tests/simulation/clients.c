@@ -480,7 +480,7 @@ static void change_rights(struct client *c)
 	struct acl_change change = {.by = w->account,
 		.mailbox = box,
 		.entry = {.account = sim_grantee(c->number),
-			.name = slice_from_cstr(arena_printf(&op.arena, "client %d", c->number)),
+			.name = slice_printf(&op.arena, "client %d", c->number),
 			.rights = rights}};
 	*may = before | 1u << rights;
 	switch (heard(c, crashes, mailbox_change_acl(&op, store_of(c), w->account, &change))) {

@@ -253,8 +253,8 @@ static struct error *add_step(struct op *op, struct queue *queue, bool *ret_has_
 		.targets = targets,
 		.target_count = 1 + sim_below(RECIPIENTS_PER_MAIL)};
 	for (size_t i = 0; i < request.target_count; i++)
-		targets[i].recipient.address = slice_from_cstr(
-			arena_printf(&op->arena, "%zu@%u.example", first + i, sim_below(2)));
+		targets[i].recipient.address =
+			slice_printf(&op->arena, "%zu@%u.example", first + i, sim_below(2));
 	if (sim.has_account && !sim_below(3))
 		return redirect(op, &request, first);
 	TRY(queue_add(op, queue, &request));

@@ -208,7 +208,7 @@ static void prepare(struct sim_world *w, bool has_skew)
 		w->blobs[i]->ops = &slow_ops;
 		accounts[i].uuid = uuid_v7();
 		if (mail_store_make_account(&op, w->nodes[i].store, accounts[i],
-			    slice_from_cstr(arena_printf(&op.arena, "%d@example.org", i))))
+			    slice_printf(&op.arena, "%d@example.org", i)))
 			sim_fail(w, "an account cannot be created");
 	}
 	for (int i = 0; i < w->node_count && has_skew; i++)

@@ -13,8 +13,8 @@ static struct slice named_path(struct james_call *call)
 	struct slice path = james_swap_separators(&call->op->arena, call->names[1]);
 	if (!slice_equal_nocase(slice_range(path, 0, slice_find_char(path, '/')), SLICE("INBOX")))
 		return path;
-	return slice_from_cstr(arena_printf(
-		&call->op->arena, "INBOX" SLICE_FMT, SLICE_ARG(slice_from(path, strlen("INBOX")))));
+	return slice_printf(
+		&call->op->arena, "INBOX" SLICE_FMT, SLICE_ARG(slice_from(path, strlen("INBOX"))));
 }
 
 static struct error *read_folders(struct james_call *call, json_t **ret_folders)
@@ -34,9 +34,9 @@ static struct error *list_mailboxes(struct james_call *call)
 		const struct slice path = james_text(json_array_get(folders, i), "path");
 		/* No table maps a mailbox's own id to its account, so the id in the reply encodes
 		 * both the user and the path. */
-		const char *id = base64url_encode(&call->op->arena,
-			slice_from_cstr(arena_printf(&call->op->arena, SLICE_FMT "/" SLICE_FMT,
-				SLICE_ARG(call->names[0]), SLICE_ARG(path))));
+		const char *id = base64url_encode(
+			&call->op->arena, slice_printf(&call->op->arena, SLICE_FMT "/" SLICE_FMT,
+						  SLICE_ARG(call->names[0]), SLICE_ARG(path)));
 		json_array_append_new(call->answer,
 			json_pack("{s:o, s:s}", "mailboxName",
 				admin_json_text(james_swap_separators(&call->op->arena, path)),

@@ -199,8 +199,7 @@ static struct error *find_in_range(struct james_call *call, json_t *found)
 	TRY(read_limits(call,
 		V1("GET", "quota-use",
 			.query = {{"domain", james_parameter(call, "domain")},
-				{"limit", slice_from_cstr(arena_printf(
-						  &call->op->arena, "%d", RANKED_MAX))}}),
+				{"limit", slice_printf(&call->op->arena, "%d", RANKED_MAX)}}),
 		"users", &users));
 	for (size_t i = 0; i < json_array_size(users); i++) {
 		const json_t *user = json_array_get(users, i);

@@ -155,8 +155,7 @@ static struct error *add_criterion(
 
 static struct slice number_or_none(struct arena *arena, uint64_t number)
 {
-	return number ? slice_from_cstr(arena_printf(arena, "%llu", (unsigned long long)number))
-		      : SLICE_NONE;
+	return number ? slice_printf(arena, "%llu", (unsigned long long)number) : SLICE_NONE;
 }
 
 struct error *james_parse_vault_query(

@@ -147,9 +147,9 @@ static void log_deletion(struct admin_request *request, const struct repository_
 		.mail = mail->id,
 		.sender = mail->envelope.sender,
 		.subject = mail->envelope.subject,
-		.reason = slice_from_cstr(arena_printf(&op->arena,
+		.reason = slice_printf(&op->arena,
 			"Deleted from the repository " SLICE_FMT " by the administrator",
-			SLICE_ARG(mail->repository)))};
+			SLICE_ARG(mail->repository))};
 	struct slice start;
 	struct error *err = held_content_read_start(
 		op, request->context->store, (struct blob_id){mail->id}, &start);

@@ -111,9 +111,9 @@ static struct error *read_plan(struct admin_request *request, struct domain_subm
 		.at_once = at_once ? at_once : DOMAIN_IMPORT_AT_ONCE_DEFAULT};
 	plan->source.user = master.len ? master : client;
 	if (tenant.len && !plan->token_url.len)
-		plan->token_url = slice_from_cstr(arena_printf(&op->arena,
+		plan->token_url = slice_printf(&op->arena,
 			"https://login.microsoftonline.com/" SLICE_FMT "/oauth2/v2.0/token",
-			SLICE_ARG(tenant)));
+			SLICE_ARG(tenant));
 	submission->secret = admin_text_field(request, "password");
 	submission->rate = (uint32_t)admin_number_field(request, "rate");
 	return domain_plan_check(op, plan, submission->secret);
@@ -470,8 +470,7 @@ static struct error *add_findings(
 	const size_t count = MIN_OF(left, page->limit);
 	TRY(user_progress_findings(op, engine_of(request), account, first, count, &findings));
 	for (size_t i = 0; i < count; i++)
-		admin_page_add(page,
-			slice_from_cstr(arena_printf(&op->arena, "%zu", first + i + 1)),
+		admin_page_add(page, slice_printf(&op->arena, "%zu", first + i + 1),
 			finding_json(&findings[i]));
 	page->has_more = count < left;
 	return NULL;

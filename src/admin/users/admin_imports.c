@@ -197,10 +197,10 @@ static struct error *submit_export(struct admin_request *request)
 
 static json_t *source_json(struct op *op, const struct import_record *record)
 {
-	return admin_json_text(slice_from_cstr(arena_printf(&op->arena,
+	return admin_json_text(slice_printf(&op->arena,
 		"imap://" SLICE_FMT "@" SLICE_FMT "/" SLICE_FMT ";UIDVALIDITY=%u/;UID=%u",
 		SLICE_ARG(record->user), SLICE_ARG(record->host), SLICE_ARG(record->mailbox),
-		record->source_uidvalidity, record->source_uid)));
+		record->source_uidvalidity, record->source_uid));
 }
 
 static json_t *flags_json(struct slice names)

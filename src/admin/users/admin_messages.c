@@ -429,7 +429,7 @@ static struct error *get_contents(struct admin_request *request)
 /* Zero-padded, so that cursors sort like the UIDs. */
 static struct slice cursor_of(struct arena *arena, uint32_t uid)
 {
-	return slice_from_cstr(arena_printf(arena, "%010u", uid));
+	return slice_printf(arena, "%010u", uid);
 }
 
 static json_t *listed_json(

@@ -277,8 +277,7 @@ static json_t *record_json(struct op *op, const struct user_info *user)
 {
 	struct slice hash = user->password;
 	if (!hash_is_foreign(hash))
-		hash = slice_from_cstr(
-			arena_printf(&op->arena, "{ARGON2ID}" SLICE_FMT, SLICE_ARG(hash)));
+		hash = slice_printf(&op->arena, "{ARGON2ID}" SLICE_FMT, SLICE_ARG(hash));
 	return json_pack("{s:o, s:o, s:o, s:b}", "address", admin_json_text(user->address),
 		"password_hash", admin_json_text(hash), "quota", admin_quota_json(user->quota),
 		"enabled", user->is_enabled);

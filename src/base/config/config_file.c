@@ -28,8 +28,8 @@ static struct slice full_name(struct parse *parse)
 {
 	if (!parse->section.ptr)
 		return parse->key;
-	return slice_from_cstr(arena_printf(&parse->op->arena, SLICE_FMT "." SLICE_FMT,
-		SLICE_ARG(parse->section), SLICE_ARG(parse->key)));
+	return slice_printf(&parse->op->arena, SLICE_FMT "." SLICE_FMT, SLICE_ARG(parse->section),
+		SLICE_ARG(parse->key));
 }
 
 static struct error *take_value(struct parse *parse, const struct config_value *value)

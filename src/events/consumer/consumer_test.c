@@ -559,9 +559,8 @@ static void an_expired_log_is_reported_as_a_gap(void **state)
 		last = append(w);
 	commit_settings = settings;
 	/* Simulate the expiry of log rows, which are kept for sixty days. */
-	struct mutations gone;
 	struct engine_rows rows;
-	mutations_init(&gone, &w->m.op.arena);
+	struct mutations gone = {.arena = &w->m.op.arena};
 	struct slice segment = key_log_segment(&w->m.op.arena, w->m.account, 0);
 	check(w, engine_scan(w->engine, &w->m.op, &account_log_table, segment, SLICE_NONE,
 			 SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
@@ -728,7 +727,6 @@ static void a_damaged_cursor_does_not_stop_delivery(void **state)
 {
 	struct world *w = *state;
 	struct op *op = &w->m.op;
-	struct mutations rows;
 	size_t waiting, retrying;
 	uint64_t oldest_ns;
 	const struct account_id *accounts[] = {&w->other, &w->m.account};
@@ -736,7 +734,7 @@ static void a_damaged_cursor_does_not_stop_delivery(void **state)
 	turn_of(w, w->other);
 	append_to(w, w->other);
 	append(w);
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < ARRAY_SIZE(accounts); i++)
 		mutations_put(&rows, &cursor_table, key_id(&op->arena, accounts[i]->uuid),
 			key_cursor_row(&op->arena, CURSOR_AT, follower(w)->name), SLICE("\xff\xff"),

@@ -93,7 +93,6 @@ static void put_cursor(struct op *op, struct mutations *list, const struct follo
 struct error *position_move(struct op *op, const struct follower *follower,
 	struct account_id account, uint64_t modseq, bool is_reset, struct position *inout_position)
 {
-	struct mutations list;
 	struct position *position = inout_position;
 	uint64_t version = is_reset ? MAX_OF(modseq, position->version + 1)
 				    : MAX_OF(modseq, position->version);
@@ -101,7 +100,7 @@ struct error *position_move(struct op *op, const struct follower *follower,
 	 * there. */
 	if (version == position->version && modseq != position->modseq)
 		version++;
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	put_cursor(op, &list, follower, account, modseq, version);
 	if (position->has_retry_row)
 		mutations_delete(&list, &cursor_table, key_id(&op->arena, account.uuid),
@@ -134,11 +133,10 @@ struct error *position_retry(struct op *op, const struct follower *follower,
 struct error *consumers_prepare(struct op *op, struct consumers *consumers)
 {
 	struct engine_rows rows;
-	struct mutations list;
 	if (consumers->is_prepared)
 		return NULL;
 	TRY(scan(op, consumers->engine, nobody, &rows));
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	for (size_t i = 0; i < consumers->follower_count; i++) {
 		struct follower *follower = &consumers->followers[i];
 		follower->start_modseq = 0;

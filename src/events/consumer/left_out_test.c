@@ -87,8 +87,7 @@ static void append(struct world *w, const char *body)
 	struct append_result result;
 	struct append_request request = {.account = w->m.account,
 		.path = SLICE("INBOX"),
-		.content = slice_from_cstr(
-			arena_printf(&w->m.op.arena, "Subject: one\r\n\r\n%s\r\n", body))};
+		.content = slice_printf(&w->m.op.arena, "Subject: one\r\n\r\n%s\r\n", body)};
 	check(w, mailbox_append(&w->m.op, w->m.store, &request, &result));
 }
 
@@ -284,10 +283,9 @@ static void a_letter_of_what_is_indexed_or_gone_does_not_stay(void **state)
 static void a_damaged_letter_is_written_anew(void **state)
 {
 	struct world *w = *state;
-	struct mutations rows;
 	struct arena *arena = &w->m.op.arena;
 	struct letter letter = given_a_letter(w);
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &dead_letter_table,
 		key_dead_letters(arena, letter.consumer, letter.modseq),
 		key_dead_message(arena, letter.account, letter.mailbox, letter.uid),

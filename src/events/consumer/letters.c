@@ -63,8 +63,7 @@ static struct slice key_of(struct op *op, const struct letter *letter)
 static struct error *write_letter(
 	struct op *op, struct consumers *consumers, const struct letter *letter, bool is_delete)
 {
-	struct mutations list;
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	struct slice partition = partition_of(op, letter);
 	uint64_t version = rows_version_above(letter->version);
 	if (is_delete)

@@ -79,14 +79,12 @@ static uint64_t percent_of(uint64_t used, uint64_t limit)
 
 static struct template_value number(struct arena *arena, uint64_t value)
 {
-	return (struct template_value){
-		slice_from_cstr(arena_printf(arena, "%llu", (unsigned long long)value))};
+	return (struct template_value){slice_printf(arena, "%llu", (unsigned long long)value)};
 }
 
 static struct template_value mebibytes(struct arena *arena, uint64_t bytes)
 {
-	return (struct template_value){
-		slice_from_cstr(arena_printf(arena, "%.2f", (double)bytes / MIB(1)))};
+	return (struct template_value){slice_printf(arena, "%.2f", (double)bytes / MIB(1))};
 }
 
 static struct site_text own_wording(struct arena *arena, struct slice address, struct slice domain,
@@ -162,8 +160,8 @@ static struct error *warn(struct op *op, struct mail_store *store, struct accoun
 {
 	uint8_t key[IDEMPOTENCY_KEY_SIZE];
 	struct append_result result;
-	sha256_of(slice_from_cstr(arena_printf(&op->arena, "quota warning %u %llu", found->wanted,
-			  (unsigned long long)found->version)),
+	sha256_of(slice_printf(&op->arena, "quota warning %u %llu", found->wanted,
+			  (unsigned long long)found->version),
 		key);
 	const struct append_request request = {.account = account,
 		.path = SLICE("INBOX"),

@@ -46,10 +46,9 @@ static struct error *copy_use(struct op *op, const struct head *head, void *cont
 static struct error *write_usage(struct op *op, struct mail_store *store, struct account_id account,
 	const struct account_status *facts, uint64_t least)
 {
-	struct mutations list;
 	const struct usage row = {
 		.modseq = facts->modseq, .bytes = facts->used_bytes, .messages = facts->used_count};
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	mutations_put(&list, &usage_table, partition_of(op, account, facts->address),
 		key_id_row(&op->arena, 0, account.uuid),
 		row_encode_in(&op->arena, &usage_row, &row), MAX_OF(facts->modseq, least));
@@ -205,12 +204,11 @@ struct error *usage_forget(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice address)
 {
 	struct account_status facts = {0};
-	struct mutations list;
 	TRY(account_status_get(op, store, account, &facts));
 	struct slice former = partition_of(op, account, address);
 	if (slice_equal(former, partition_of(op, account, facts.address)))
 		return NULL;
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	mutations_delete(
 		&list, &usage_table, former, key_id_row(&op->arena, 0, account.uuid), facts.modseq);
 	return engine_write(mail_store_engine(store), op, list.items, list.count, DURABLE);

@@ -174,10 +174,10 @@ struct error *stored_message_commit(struct op *op, struct stored_message *stored
 	if (!moves && !changes->flag_count)
 		return NULL;
 	uid_set_add(&uids, stored->message.uid);
-	const struct actor before = op->actor, actor = {.kind = ACTOR_TASK,
-						       .name = slice_from_cstr(arena_printf(
-							       &op->arena, "lua:%s", listener)),
-						       .protocol = SLICE(ACTOR_PROTOCOL)};
+	const struct actor before = op->actor,
+			   actor = {.kind = ACTOR_TASK,
+				   .name = slice_printf(&op->arena, "lua:%s", listener),
+				   .protocol = SLICE(ACTOR_PROTOCOL)};
 	struct mail_step steps[5] = {{.kind = MAIL_REQUIRE}};
 	struct mail_transaction transaction = {.account = event->account,
 		.once_key = idempotency_key(&op->arena, stored, event, actor.name),

@@ -90,7 +90,7 @@ static void many_fields_are_picked_as_few_are(void **state)
 	struct arena arena = {0};
 	struct slice names[40];
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-		names[i] = slice_from_cstr(arena_printf(&arena, "X-%c%zu", i % 2 ? 'a' : 'A', i));
+		names[i] = slice_printf(&arena, "X-%c%zu", i % 2 ? 'a' : 'A', i);
 	struct slice header = SLICE("x-A3: 1\r\nSubject: 2\r\nX-a38: 3\r\nX-A40: 4\r\n\r\n");
 	struct section section = {
 		.text = SECTION_FIELDS, .fields = names, .field_count = ARRAY_SIZE(names)};

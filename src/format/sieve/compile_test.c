@@ -38,8 +38,8 @@ static void every_listed_extension_can_be_required(void **state)
 	struct slice rest = slice_from_cstr(sieve_extensions), name;
 	while (slice_split(&rest, ' ', &name))
 		assert_string_equal(
-			problem_of(&op, slice_from_cstr(arena_printf(&op.arena,
-						"require \"" SLICE_FMT "\";", SLICE_ARG(name)))),
+			problem_of(&op, slice_printf(&op.arena, "require \"" SLICE_FMT "\";",
+						SLICE_ARG(name))),
 			"");
 }
 

@@ -120,8 +120,7 @@ static struct slice type_of(
 	struct slice subtype = mime_token(&rest);
 	if (!node_has(node, TAG_CONTENTTYPE))
 		return node_has(node, TAG_TYPE) ? type : subtype;
-	return slice_from_cstr(
-		arena_printf(arena, SLICE_FMT "/" SLICE_FMT, SLICE_ARG(type), SLICE_ARG(subtype)));
+	return slice_printf(arena, SLICE_FMT "/" SLICE_FMT, SLICE_ARG(type), SLICE_ARG(subtype));
 }
 
 static bool offer_mime_option(struct matcher *matcher, struct view_field *field)

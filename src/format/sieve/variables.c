@@ -115,7 +115,7 @@ static struct slice encode_url(struct arena *arena, struct slice value)
 
 static struct slice length_of(struct arena *arena, struct slice value)
 {
-	return slice_from_cstr(arena_printf(arena, "%zu", utf8_count(value)));
+	return slice_printf(arena, "%zu", utf8_count(value));
 }
 
 /* Applies the modifiers in the order of their precedence. */

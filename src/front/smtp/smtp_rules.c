@@ -123,8 +123,8 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 		smtp->refusing_rule = decision.rule;
 		smtp->drop_list_owner = decision.drop_list_owner;
 	}
-	return slice_from_cstr(arena_printf(&op->arena, SLICE_FMT " (%s)",
-		SLICE_ARG(decision.reply), uuid_text(&op->arena, op->id)));
+	return slice_printf(&op->arena, SLICE_FMT " (%s)", SLICE_ARG(decision.reply),
+		uuid_text(&op->arena, op->id));
 }
 
 enum step smtp_refuse_by_rule(struct smtp *smtp, struct slice reply)

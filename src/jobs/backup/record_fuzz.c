@@ -10,9 +10,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static struct error *take_row(
 	struct op *op, struct image_writer *writer, const struct backup_row *stored)
 {
-	struct mutations derived;
 	struct mutation row;
-	mutations_init(&derived, &op->arena);
+	struct mutations derived = {.arena = &op->arena};
 	TRY(backup_row_mutation(op, stored, &row));
 	return image_writer_add(op, writer, &row, &derived);
 }

@@ -150,7 +150,7 @@ static struct error *write_partition(struct op *op, struct unpacking *u)
 			: engine_cas(mail_store_engine(u->target->mails), op, &cas, &current);
 	arena_done(&u->arena);
 	arena_init(&u->arena);
-	mutations_init(&u->partition, &u->arena);
+	u->partition = (struct mutations){.arena = &u->arena};
 	return err && err->kind == ERR_CONFLICT ? NULL : err;
 }
 
@@ -288,7 +288,7 @@ static struct error *flush(struct op *op, void *context)
 	if (u->target)
 		RESTORE_WITH_RETRIES(u->reading,
 			image_write_rows(op, mail_store_engine(u->target->mails), &u->rows));
-	mutations_init(&u->rows, &op->arena);
+	u->rows = (struct mutations){.arena = &op->arena};
 	u->reading->progress(u->reading->context, u->counts);
 	return NULL;
 }
@@ -297,7 +297,7 @@ static struct error *unpack(struct op *op, struct unpacking *u)
 {
 	struct chunk_list chunks;
 	TRY(chunks_of_entry(op, u->reading->store, u->entry, &chunks));
-	mutations_init(&u->rows, &op->arena);
+	u->rows = (struct mutations){.arena = &op->arena};
 	TRY(chunks_visit(
 		op, u->reading->store, chunks, &(struct chunk_visitor){take_chunk, flush, u}));
 	return u->account ? image_writer_finish(op, u->account) : write_partition(op, u);
@@ -354,7 +354,7 @@ static struct error *try_entry(
 		.entry = entry};
 	struct arena_mark mark = arena_mark(&op->arena);
 	arena_init(&u.arena);
-	mutations_init(&u.partition, &u.arena);
+	u.partition = (struct mutations){.arena = &u.arena};
 	struct error *err = scrub_entry(op, u.reading->store, entry, work->copied,
 		(struct chunk_visitor){take_damaged_copy, NULL, &u});
 	err = op_release(op, mark, err);

@@ -81,8 +81,8 @@ static void choose_target(
 	folder->is_selected = !request->folder.len || is_within(folder->path, request->folder);
 	folder->target = path_unreserved(&r->arena, folder->path);
 	if (request->into.len)
-		folder->target = slice_from_cstr(arena_printf(&r->arena, SLICE_FMT "/" SLICE_FMT,
-			SLICE_ARG(request->into), SLICE_ARG(folder->path)));
+		folder->target = slice_printf(&r->arena, SLICE_FMT "/" SLICE_FMT,
+			SLICE_ARG(request->into), SLICE_ARG(folder->path));
 	for (size_t i = 0; i < live->count && !request->into.len; i++)
 		if (ID_EQUAL(live->items[i].id, folder->id))
 			folder->target = live->items[i].path;
@@ -531,8 +531,8 @@ static struct error *restore_script(
 		if (slice_equal(live.scripts[i].source, script->source))
 			return NULL;
 	for (unsigned number = 1; script_set_find(&live, edit.name); number++)
-		edit.name = slice_from_cstr(arena_printf(
-			&op->arena, SLICE_FMT "-restored-%u", SLICE_ARG(script->name), number));
+		edit.name = slice_printf(
+			&op->arena, SLICE_FMT "-restored-%u", SLICE_ARG(script->name), number);
 	TRY(scripts_edit(op, r->server->mails, r->target, &edit));
 	++*r->report->scripts;
 	return NULL;
@@ -564,8 +564,7 @@ static struct error *restore_scripts(struct op *op, struct restoring *r)
 static void report_problems(struct op *op, struct restoring *r, const struct run_manifest *manifest,
 	const struct backup_entry *entry)
 {
-	const struct slice title =
-		slice_from_cstr(arena_printf(&op->arena, "%s: ", entry_title(&op->arena, entry)));
+	const struct slice title = slice_printf(&op->arena, "%s: ", entry_title(&op->arena, entry));
 	for (size_t i = 0; i < manifest->problem_count; i++)
 		if (slice_starts_with(manifest->problems[i], title))
 			r->report->add_finding(r->report->context,

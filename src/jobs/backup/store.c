@@ -123,7 +123,7 @@ struct slice backup_store_key_name(const struct backup_store *store)
 static struct slice key_of(struct op *op, const char *name)
 {
 	const char *prefix = backup_config.s3_prefix;
-	return slice_from_cstr(arena_printf(&op->arena, "%s%s", prefix ? prefix : "", name));
+	return slice_printf(&op->arena, "%s%s", prefix ? prefix : "", name);
 }
 
 const char *backup_copy_name(struct arena *arena, const char *name)

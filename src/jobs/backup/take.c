@@ -243,9 +243,9 @@ static void list_pack(struct op *op, struct joining *joining, struct backup_pack
 		pack.size = object->size;
 	if (!object || object->size < pack.size) {
 		list_problem(
-			joining, slice_from_cstr(arena_printf(&op->arena,
+			joining, slice_printf(&op->arena,
 					 "%s is missing or truncated; the next run replaces it",
-					 pack_name(&op->arena, pack.id))));
+					 pack_name(&op->arena, pack.id)));
 		joining->run.totals.problems++;
 		pack.weight = PACK_LOST_WEIGHT;
 	}

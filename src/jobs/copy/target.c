@@ -107,9 +107,8 @@ static struct error *take_row(struct op *op, struct page *page, const struct bac
 	struct mutations *list = &page->plain;
 	if (row.table->kind == TABLE_CAS) {
 		if (!row.key.len)
-			mutations_init(
-				ARENA_PUSH(&op->arena, page->partitions, page->partition_count),
-				&op->arena);
+			*ARENA_PUSH(&op->arena, page->partitions, page->partition_count) =
+				(struct mutations){.arena = &op->arena};
 		list = page->partition_count ? &page->partitions[page->partition_count - 1] : NULL;
 		if (!list || (list->count &&
 				     (list->items->table != row.table ||
@@ -147,11 +146,10 @@ static struct error *plan_cas(
 	const struct table *table = wanted->items->table;
 	const struct slice partition = wanted->items->partition;
 	struct engine_rows found;
-	struct mutations changes;
 	TRY(engine_scan(engine, op, table, partition, SLICE_NONE, SLICE_NONE, SIZE_MAX, false,
 		READ_SERIAL, &found));
 
-	mutations_init(&changes, &op->arena);
+	struct mutations changes = {.arena = &op->arena};
 	for (size_t w = 0, f = 0; w < wanted->count || f < found.count;) {
 		const int order = w == wanted->count ? 1
 				  : f == found.count
@@ -289,7 +287,7 @@ struct error *copy_target_apply(struct op *op, const struct copy_end *target, st
 	struct page taken = {.engine = target->engine, .store = target->content, .mode = mode};
 	struct backup_records records = backup_records_of(op, page);
 	uint64_t rows = 0;
-	mutations_init(&taken.plain, &op->arena);
+	taken.plain = (struct mutations){.arena = &op->arena};
 	for (struct backup_record record; backup_record_next(&records, &record);) {
 		rows += record.kind == RECORD_ROW;
 		if (record.kind == RECORD_ROW)

@@ -63,9 +63,7 @@ static struct error *refuse_hold(
 	struct slice scopes[RETENTION_SCOPES];
 	bool is_held;
 	retention_scopes(&op->arena, account,
-		slice_from_cstr(
-			arena_printf(&op->arena, "x@" SLICE_FMT, SLICE_ARG(domain_of_name(name)))),
-		scopes);
+		slice_printf(&op->arena, "x@" SLICE_FMT, SLICE_ARG(domain_of_name(name))), scopes);
 	TRY(legal_hold_find(op, engine, scopes, RETENTION_SCOPES, &is_held));
 	if (!is_held)
 		return NULL;

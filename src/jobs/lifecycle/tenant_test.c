@@ -54,7 +54,7 @@ static int tear_down(void **state)
 /* The addresses are listed in the order of their numbers. */
 static struct slice address(struct world *w, int number)
 {
-	return slice_from_cstr(arena_printf(&w->mail.op.arena, "n%03d@example.org", number));
+	return slice_printf(&w->mail.op.arena, "n%03d@example.org", number);
 }
 
 static struct account_id given_user(struct world *w, struct slice name)

@@ -142,8 +142,7 @@ struct error *search_hits_put(struct op *op, struct engine *engine, struct uuid 
 {
 	struct arena *arena = &op->arena;
 	for (size_t from = 0; from < count; from += WRITE_BATCH) {
-		struct mutations rows;
-		mutations_init(&rows, arena);
+		struct mutations rows = {.arena = arena};
 		for (size_t i = from; i < MIN_OF(from + WRITE_BATCH, count); i++) {
 			hits[i].version = rows_version_above(hits[i].version);
 			mutations_put(&rows, &mail_search_table, key_id(arena, search),

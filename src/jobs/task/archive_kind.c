@@ -327,8 +327,8 @@ static struct error *leave_out(
 	TRY(file_sync(op, directory));
 
 	run->counts[FAILED]++;
-	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ", UID %u: %s",
-				      SLICE_ARG(folder), uid, error_chain(&op->arena, err))));
+	task_add_finding(run, slice_printf(&op->arena, SLICE_FMT ", UID %u: %s", SLICE_ARG(folder),
+				      uid, error_chain(&op->arena, err)));
 	return NULL;
 }
 

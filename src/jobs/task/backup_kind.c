@@ -148,8 +148,8 @@ static struct error *step_part(
 	/* A cursor that changes tells the task list that the task makes progress. */
 	const struct backup_totals totals = backup_part_totals(work->part);
 	task_set_cursor(work->task,
-		slice_from_cstr(arena_printf(&op->arena, "%u %llu %llu", number,
-			(unsigned long long)totals.accounts, (unsigned long long)totals.bytes)));
+		slice_printf(&op->arena, "%u %llu %llu", number,
+			(unsigned long long)totals.accounts, (unsigned long long)totals.bytes));
 	return backup_keep_pace(op, &work->source, 0);
 }
 
@@ -186,8 +186,7 @@ static struct error *begin_run(struct op *op, struct task_run *task)
 static struct slice helper_subject(
 	struct arena *arena, const struct backup_run *run, uint32_t number)
 {
-	return slice_from_cstr(
-		arena_printf(arena, "part %u of %s", number, uuid_text(arena, run->id)));
+	return slice_printf(arena, "part %u of %s", number, uuid_text(arena, run->id));
 }
 
 /* *ret_helper is NULL if the part has no task. */
@@ -296,8 +295,8 @@ static struct error *prune(struct op *op, struct backup_work *work, struct backu
 	const char *const lines[] = {pruned.refused, pruned.unreadable, pruned.foreign};
 	for (size_t i = 0; i < ARRAY_SIZE(lines); i++)
 		if (lines[i])
-			task_add_finding(task, slice_from_cstr(arena_printf(&op->arena,
-						       "not everything was pruned: %s", lines[i])));
+			task_add_finding(task, slice_printf(&op->arena,
+						       "not everything was pruned: %s", lines[i]));
 	survey->state.warning =
 		slice_from_cstr(pruned.unreadable ? pruned.unreadable : pruned.advice);
 	return NULL;

@@ -105,11 +105,10 @@ static struct error *renew_page(struct op *op, struct row_renewal *renewal,
 				      : engine->has_remote_datacenters ? READ_EVERYWHERE
 								       : READ_NORMAL;
 	struct engine_rows rows;
-	struct mutations out;
 	struct slice current;
 	TRY(engine_scan(
 		engine, op, table, partition, *inout_from, SLICE_NONE, PAGE, false, level, &rows));
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	for (size_t i = 0; i < rows.count; i++)
 		TRY(add_if_outdated(op, renewal, table, partition, &rows.rows[i], &out));
 	if (table->kind == TABLE_PLAIN)

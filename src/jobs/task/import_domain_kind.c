@@ -112,8 +112,8 @@ struct error *task_import_domain_step(struct op *op, struct task_run *run, bool 
 	/* Resuming needs no cursor. A changing cursor shows progress, so that the task list does
 	 * not abandon the task as one that keeps crashing its node. */
 	if (!err && (totals.is_idle || has_advanced))
-		task_set_cursor(run, slice_from_cstr(arena_printf(&op->arena, "%llu",
-					     (unsigned long long)clock_realtime_us())));
+		task_set_cursor(run,
+			slice_printf(&op->arena, "%llu", (unsigned long long)clock_realtime_us()));
 	if (!err && !*ret_more)
 		domain_import_tell(op, run->own, tell, run);
 	return err;

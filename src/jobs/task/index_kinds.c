@@ -47,12 +47,12 @@ static void tell_verified(struct op *op, struct task_run *run, const struct task
 {
 	if (report->missing || report->stale || report->orphaned || report->unreadable)
 		task_add_finding(run,
-			slice_from_cstr(arena_printf(&op->arena,
+			slice_printf(&op->arena,
 				SLICE_FMT ": missing %llu stale %llu orphaned %llu unreadable %llu",
 				SLICE_ARG(account->address), (unsigned long long)report->missing,
 				(unsigned long long)report->stale,
 				(unsigned long long)report->orphaned,
-				(unsigned long long)report->unreadable)));
+				(unsigned long long)report->unreadable));
 }
 
 struct error *task_verify_account(

@@ -237,8 +237,8 @@ struct error *task_account_failed(struct op *op, struct task_run *run,
 	if (calls_for_retry(run, account->account, err))
 		return err;
 	++*failed;
-	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ": %s",
-				      SLICE_ARG(account->address), error_chain(&op->arena, err))));
+	task_add_finding(run, slice_printf(&op->arena, SLICE_FMT ": %s",
+				      SLICE_ARG(account->address), error_chain(&op->arena, err)));
 	return NULL;
 }
 
@@ -394,18 +394,16 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 	counts[AUDITED_SUSPECT] = report.suspect;
 	counts[AUDITED_REFUSED] += report.refused != NULL;
 	if (orphaned)
-		task_add_finding(run,
-			slice_from_cstr(arena_printf(&op->arena,
-				"%llu objects up to %s are orphaned", (unsigned long long)orphaned,
-				uuid_text(&op->arena, at.last))));
+		task_add_finding(
+			run, slice_printf(&op->arena, "%llu objects up to %s are orphaned",
+				     (unsigned long long)orphaned, uuid_text(&op->arena, at.last)));
 	if (suspect)
 		task_add_finding(
-			run, slice_from_cstr(arena_printf(&op->arena,
-				     "%llu messages up to %s have no content",
-				     (unsigned long long)suspect, uuid_text(&op->arena, at.last))));
+			run, slice_printf(&op->arena, "%llu messages up to %s have no content",
+				     (unsigned long long)suspect, uuid_text(&op->arena, at.last)));
 	if (report.refused)
-		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
-					      "no orphans were collected: %s", report.refused)));
+		task_add_finding(run,
+			slice_printf(&op->arena, "no orphans were collected: %s", report.refused));
 	task_set_cursor(run, uuid_as_slice(&at.last));
 	if (at.is_at_messages)
 		buf_append_char(&run->cursor, 'm');

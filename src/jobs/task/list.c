@@ -129,7 +129,7 @@ static struct error *make_plan(struct op *op, struct engine *engine, enum read_l
 	*ret_plan = (struct planning){.op = op,
 		.now = ret_listing,
 		.partition = key_tasks(&op->arena, engine->datacenter)};
-	mutations_init(&ret_plan->changes, &op->arena);
+	ret_plan->changes = (struct mutations){.arena = &op->arena};
 	return make(ret_plan, context);
 }
 
@@ -425,9 +425,9 @@ struct taking {
  * ever. */
 static void give_up(struct planning *plan, struct task_entry *entry)
 {
-	entry->task.error = slice_from_cstr(arena_printf(&plan->op->arena,
+	entry->task.error = slice_printf(&plan->op->arena,
 		"abandoned: its node stopped %u times in a row without progress",
-		entry->task.abandoned + 1));
+		entry->task.abandoned + 1);
 	end_task(&entry->task, TASK_FAILED);
 	plan_put(plan, entry->id, &entry->task);
 }

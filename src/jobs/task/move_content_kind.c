@@ -269,10 +269,10 @@ static void count_page(struct task_run *run, const struct page *page, uint64_t t
 static struct error *release(struct op *op, struct task_run *run, struct engine *engine)
 {
 	TRY(store_place_release(op, engine, slice_from_cstr(move.from_name)));
-	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
+	task_add_finding(run, slice_printf(&op->arena,
 				      "no %smail needs the content in %s any more; you can remove "
 				      "content.fallback_store",
-				      run->counts[FAILED] ? "other " : "", move.from_name)));
+				      run->counts[FAILED] ? "other " : "", move.from_name));
 	return NULL;
 }
 

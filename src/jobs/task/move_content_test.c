@@ -105,9 +105,8 @@ static int tear_down(void **state)
 static struct blob_id given_content(struct world *w, size_t size, bool has_rows)
 {
 	struct op *op = &w->mail.op;
-	struct mutations rows;
 	struct blob_id id;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	assert_null(held_content_put(
 		op, w->mail.store, slice_of(arena_alloc(&op->arena, size), size), 0, &rows, &id));
 	if (has_rows)

@@ -40,8 +40,8 @@ static void tell(void *context, struct slice line)
 static void report_error(
 	struct op *op, struct task_run *run, struct slice address, const struct error *err)
 {
-	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ": %s",
-				      SLICE_ARG(address), error_chain(&op->arena, err))));
+	task_add_finding(run, slice_printf(&op->arena, SLICE_FMT ": %s", SLICE_ARG(address),
+				      error_chain(&op->arena, err)));
 }
 
 /* A failure is not retried: each attempt may lock the user out, and other users are waiting. */
@@ -117,10 +117,10 @@ static struct error *tell_relayed(struct op *op, struct task_run *run, size_t *r
 	struct slice *addresses;
 	TRY(residence_list_relayed(op, run->accounts, &part, &addresses, ret_count));
 	for (size_t i = 0; i < *ret_count; i++)
-		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
+		task_add_finding(run, slice_printf(&op->arena,
 					      SLICE_FMT ": it gets mail on the old server and is "
 							"unknown here; move it, or create an alias",
-					      SLICE_ARG(addresses[i]))));
+					      SLICE_ARG(addresses[i])));
 	if (part.has_more)
 		task_add_finding(run, SLICE("there are more such addresses"));
 	return NULL;

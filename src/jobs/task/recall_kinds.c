@@ -216,9 +216,9 @@ static void count_visit(struct op *op, struct task_run *run, const struct visit 
 	run->counts[REFUSED] += v->refused;
 	run->counts[UNREADABLE] += v->unreadable;
 	if (v->refused)
-		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
-					      SLICE_FMT " has a copy, but is outside the search",
-					      SLICE_ARG(v->account.address))));
+		task_add_finding(run,
+			slice_printf(&op->arena, SLICE_FMT " has a copy, but is outside the search",
+				SLICE_ARG(v->account.address)));
 }
 
 /* ---- Rounds ---- */
@@ -326,8 +326,8 @@ static struct error *put_back_and_count(
 		return task_account_failed(op, run, &account, err, &run->counts[PUT_BACK_FAILED]);
 
 	run->counts[err->kind == ERR_EXISTS ? PUT_BACK_REFUSED : LOST]++;
-	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ": %s",
-				      SLICE_ARG(account.address), error_chain(&op->arena, err))));
+	task_add_finding(run, slice_printf(&op->arena, SLICE_FMT ": %s", SLICE_ARG(account.address),
+				      error_chain(&op->arena, err)));
 	return NULL;
 }
 

@@ -27,8 +27,8 @@ enum { IN_ACCOUNT, IN_HOMES, AT_END };
 
 static struct slice marker_key(struct arena *arena, struct slice datacenter, uint64_t digest)
 {
-	return key_text_row(arena, slice_from_cstr(arena_printf(arena, SLICE_FMT " %016llx",
-					   SLICE_ARG(datacenter), (unsigned long long)digest)));
+	return key_text_row(arena, slice_printf(arena, SLICE_FMT " %016llx", SLICE_ARG(datacenter),
+					   (unsigned long long)digest));
 }
 
 static struct error *mark_finished(struct op *op, struct engine *engine, uint64_t digest)
@@ -59,12 +59,12 @@ static void tell(struct op *op, struct task_run *run, struct account_id account,
 	if (account_status_get(op, run->store, account, &facts))
 		facts.address = slice_from_cstr(uuid_text(&op->arena, account.uuid));
 	task_add_finding(run,
-		slice_from_cstr(arena_printf(&op->arena,
+		slice_printf(&op->arena,
 			SLICE_FMT
 			": merged messages %llu, dropped changes %llu, unreadable messages %llu",
 			SLICE_ARG(facts.address), (unsigned long long)report->merged_messages,
 			(unsigned long long)report->dropped_changes,
-			(unsigned long long)report->unreadable_messages)));
+			(unsigned long long)report->unreadable_messages));
 }
 
 static struct error *reconcile(struct op *op, struct task_run *run, struct account_id id)

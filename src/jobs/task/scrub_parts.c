@@ -68,8 +68,8 @@ static bool decode(struct slice cursor, struct progress *ret_progress)
 
 static struct slice subject_of(struct arena *arena, const struct progress *p)
 {
-	return slice_from_cstr(arena_printf(arena, "part %u of %u of %s", p->share.number + 1U,
-		(unsigned)p->share.count, uuid_text(arena, p->scrub)));
+	return slice_printf(arena, "part %u of %u of %s", p->share.number + 1U,
+		(unsigned)p->share.count, uuid_text(arena, p->scrub));
 }
 
 /* NULL: the part has no task. */

@@ -20,8 +20,7 @@ static int set_up(void **state)
 	mail_world_open(w, memory_engine_new(true), NULL, 0);
 	for (int i = 0; i < ACCOUNTS; i++) {
 		struct append_result result;
-		mail_world_make_account(
-			w, slice_from_cstr(arena_printf(&w->op.arena, "u%d@example.org", i)));
+		mail_world_make_account(w, slice_printf(&w->op.arena, "u%d@example.org", i));
 		const struct append_request request = {
 			.account = w->account, .path = SLICE("INBOX"), .content = SLICE("a\r\n")};
 		assert_null(mailbox_append(&w->op, w->store, &request, &result));

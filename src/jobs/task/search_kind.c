@@ -86,9 +86,9 @@ static void count_account(struct op *op, struct task_run *run, const struct sear
 	for (size_t i = 0; i < s->count; i++)
 		run->counts[READ] += (s->hits[i].row.flags & FLAG_SEEN) != 0;
 	if (s->unreadable)
-		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
-					      SLICE_FMT ": some messages cannot be read",
-					      SLICE_ARG(account->address))));
+		task_add_finding(
+			run, slice_printf(&op->arena, SLICE_FMT ": some messages cannot be read",
+				     SLICE_ARG(account->address)));
 }
 
 /* The hits of an account that fails half-way are kept. */

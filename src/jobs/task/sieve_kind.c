@@ -283,8 +283,8 @@ struct error *task_sieve_step(struct op *op, struct task_run *run, bool *ret_mor
 	if (err && (error_is_outage(err) || err->kind == ERR_UNCERTAIN))
 		return err;
 	if (err)
-		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, "UID %u: %s",
-					      place.uid, error_chain(&op->arena, err))));
+		task_add_finding(run, slice_printf(&op->arena, "UID %u: %s", place.uid,
+					      error_chain(&op->arena, err)));
 	run->counts[MESSAGES]++;
 	run->counts[FAILED] += err != NULL;
 	buf_append(&cursor, ID_SLICE(place.folder));

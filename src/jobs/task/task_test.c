@@ -307,14 +307,13 @@ static void write_raw(struct world *w, struct uuid id, struct slice value)
 	struct op *op = &w->mail.op;
 	struct engine_row list;
 	struct slice current;
-	struct mutations changes;
 	bool found;
 	struct slice partition = key_tasks(&op->arena, w->mail.engine->datacenter);
 	assert_null(engine_get(w->mail.engine, op, &task_table, partition, SLICE_NONE, READ_SERIAL,
 		&found, &list));
 	assert_true(found);
 	const struct task_list next = {.revision = 1000};
-	mutations_init(&changes, &op->arena);
+	struct mutations changes = {.arena = &op->arena};
 	mutations_put(&changes, &task_table, partition, key_id_row(&op->arena, 0, id), value, 0);
 	mutations_put(&changes, &task_table, partition, SLICE_NONE,
 		row_encode_in(&op->arena, &task_list_row, &next), 0);
@@ -607,11 +606,10 @@ static void lose_row(struct world *w, const char *address, uint32_t uid)
 {
 	struct user_info user;
 	struct mailbox_status inbox;
-	struct mutations rows;
 	struct op *op = &w->mail.op;
 	assert_null(user_get(op, w->accounts, slice_from_cstr(address), &user));
 	assert_null(mailbox_find(op, w->mail.store, user.account, SLICE("INBOX"), &inbox));
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mutations_delete(&rows, &mailbox_message_table,
 		key_message_bucket(&op->arena, inbox.id, uid), key_u32_row(&op->arena, uid),
 		inbox.highest_modseq);
@@ -711,11 +709,10 @@ static void summaries_that_are_missing_are_filled_in(void **state)
 	struct world *w = *state;
 	struct op *op = &w->mail.op;
 	struct message_summary before, after;
-	struct mutations rows;
 	fault_set_rates(w->mail.engine, &(struct fault_rates){0});
 	struct message message = first_message(w, addresses[2]);
 	assert_null(message_summary_get(op, w->mail.store, w->mail.account, &message, &before));
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mutations_delete(&rows, &message_table, key_id(&op->arena, message.id.uuid),
 		key_kind_row(&op->arena, MESSAGE_SUMMARY), clock_realtime_us());
 	assert_null(engine_write(w->mail.engine, op, rows.items, rows.count, DURABLE));
@@ -738,7 +735,6 @@ static void given_old_summary(
 {
 	bool found;
 	struct engine_row row;
-	struct mutations rows;
 	struct op *op = &w->mail.op;
 	struct message_summary_columns columns;
 	struct slice partition = key_id(&op->arena, message->id.uuid);
@@ -749,7 +745,7 @@ static void given_old_summary(
 	columns.format = 0;
 	columns.envelope = SLICE("(old)");
 	columns.smtp_envelope = smtp_envelope;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mutations_put(&rows, &message_table, partition, key,
 		row_encode_in(&op->arena, &message_summary_row, &columns), clock_realtime_us());
 	assert_null(engine_write(w->mail.engine, op, rows.items, rows.count, DURABLE));
@@ -784,11 +780,10 @@ static void change_name(struct world *w, const char *name, uint64_t version, boo
 {
 	struct op *op = &w->mail.op;
 	struct directory row = {0};
-	struct mutations rows;
 	struct slice text = slice_from_cstr(name);
 	struct slice partition = key_directory(&op->arena, DIRECTORY_USER, text);
 	struct slice key = key_text_row(&op->arena, text);
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	if (exists)
 		mutations_put(&rows, &directory_table, partition, key,
 			row_encode_in(&op->arena, &directory_row, &row), version);

@@ -27,8 +27,8 @@ static void add_findings(struct op *op, struct task_run *run, const struct undo_
 		for (size_t i = 0; i < report->line_count; i++)
 			if (report->lines[i].kind == order[k])
 				task_add_finding(run,
-					slice_from_cstr(arena_printf(&op->arena, "%s: %s",
-						undo_line_names[order[k]], report->lines[i].text)));
+					slice_printf(&op->arena, "%s: %s",
+						undo_line_names[order[k]], report->lines[i].text));
 }
 
 struct error *task_undo_step(struct op *op, struct task_run *run, bool *ret_more)

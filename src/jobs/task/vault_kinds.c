@@ -90,9 +90,9 @@ static struct error *add_listed(struct op *op, void *context, const struct vault
 	if (own->is_purge && message->is_unreadable && own->request.filter.term_count) {
 		run->counts[FAILED]++;
 		task_add_finding(run,
-			slice_from_cstr(arena_printf(&op->arena,
+			slice_printf(&op->arena,
 				"%s cannot be searched, so it was kept; it can be purged by its id",
-				uuid_text(&op->arena, message->id.uuid))));
+				uuid_text(&op->arena, message->id.uuid)));
 		return NULL;
 	}
 
@@ -170,9 +170,9 @@ static struct error *restore_batch(
 		most = 1;
 		if (tried > 1)
 			continue;
-		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, "%s: %s",
-					      uuid_text(&op->arena, ids[at++].uuid),
-					      error_chain(&op->arena, err))));
+		task_add_finding(run,
+			slice_printf(&op->arena, "%s: %s", uuid_text(&op->arena, ids[at++].uuid),
+				error_chain(&op->arena, err)));
 		run->counts[FAILED]++;
 		own->left--;
 	}

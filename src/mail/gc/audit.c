@@ -343,11 +343,10 @@ static struct error *file_content(
 	struct op *op, struct audit *a, const struct orphan *orphans, size_t count)
 {
 	struct buf detail = buf_in(&op->arena);
-	struct mutations places;
 	bool has_location;
 	/* Invariant 10 of README.md. */
 	INVARIANT(a->is_collecting && blob_put_us(orphans->blob) < a->collect_before_us);
-	mutations_init(&places, &op->arena);
+	struct mutations places = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {
 		TRY(check_locations(op, a, ID_SLICE(orphans[i].message), &has_location, &places));
 		if (has_location)

@@ -11,9 +11,8 @@
 
 static struct blob_id put(struct mail_world *w, uint64_t until_us, bool writes_hold)
 {
-	struct mutations rows;
 	struct blob_id id;
-	mutations_init(&rows, &w->op.arena);
+	struct mutations rows = {.arena = &w->op.arena};
 	assert_null(held_content_put(&w->op, w->store, SLICE("queued"), until_us, &rows, &id));
 	if (writes_hold)
 		assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));

@@ -100,7 +100,6 @@ static void only_references_that_exist_get_a_tombstone(void **state)
 {
 	struct world w;
 	struct append_result results[2];
-	struct mutations rows;
 	struct sharers sharers;
 	open_world(&w);
 	struct op *op = &w.mail.op;
@@ -113,7 +112,7 @@ static void only_references_that_exist_get_a_tombstone(void **state)
 	expunge(&w, ALICE);
 	assert_int_equal(collect(&w, UINT64_MAX), 2);
 
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < 2; i++)
 		put_blob_references(&rows, request.account, results[i].message, results[i].blob, 1);
 	assert_null(engine_write(w.mail.engine, op, rows.items, rows.count, DURABLE));

@@ -54,9 +54,8 @@ static struct error *keep_if_reference_is_lost(
 {
 	struct arena *arena = &op->arena;
 	const struct candidate **sharers = ARENA_ARRAY(arena, const struct candidate *, count + 1);
-	struct mutations references;
 	size_t asked = 0;
-	mutations_init(&references, arena);
+	struct mutations references = {.arena = arena};
 	for (size_t i = 0; i < count; i++) {
 		if (!is_sharer(list[i]) || !list[i]->has_deletion)
 			continue;
@@ -145,14 +144,13 @@ static struct error *delete_messages(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
 	struct arena *arena = &op->arena;
-	struct mutations first, rest;
 	/* This version is taken before sharers_protect_blob() writes a reference. So the protective
 	 * reference survives the deletes for a candidate that orphan collection filed for the same
 	 * blob. */
 	const uint64_t now_us = clock_realtime_us();
 	TRY(keep_if_reference_is_lost(op, batch, list, count));
-	mutations_init(&first, arena);
-	mutations_init(&rest, arena);
+	struct mutations first = {.arena = arena};
+	struct mutations rest = {.arena = arena};
 	for (size_t i = 0; i < count; i++) {
 		const struct candidate *c = list[i];
 		/* Delete the summary before the reference. In the other order, a retry after a
@@ -234,8 +232,7 @@ static struct error *postpone_young_blob(struct op *op, struct batch *batch, str
 	const struct blob_candidate row = {.blob_id = c->blob.uuid};
 	const uint64_t version = MAX_OF(clock_realtime_us(),
 		blob_put_us(c->blob) + BODY_KEPT_US - mail_settings.grace_ms * 1000);
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &blob_candidate_table, key_candidates(arena, nobody, version),
 		key_id_row(arena, 0, nobody.uuid), row_encode_in(arena, &blob_candidate_row, &row),
 		version);
@@ -304,8 +301,7 @@ static struct error *delete_deletion_records(
 	struct arena *arena = &op->arena;
 	struct candidate *expired[BATCH_MAX] = {0};
 	size_t expired_count = 0;
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	for (size_t i = 0; i < count; i++) {
 		const struct candidate *c = list[i];
 		if (!c->has_deletion)
@@ -338,8 +334,7 @@ static struct error *delete_deletion_records(
 static struct error *finish_candidates(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
-	struct mutations receipts;
-	mutations_init(&receipts, &op->arena);
+	struct mutations receipts = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++)
 		bucket_put_receipt(&receipts, &blob_candidate_table,
 			key_shard(&op->arena, list[i]->shard, list[i]->day),

@@ -116,9 +116,8 @@ static uint32_t uid_of(struct slice key)
 static struct error *spool_page(struct op *op, void *context, struct engine_rows found)
 {
 	struct scanning *s = context;
-	struct mutations page;
 	s->last_uid = uid_of(found.rows[found.count - 1].key);
-	mutations_init(&page, &op->arena);
+	struct mutations page = {.arena = &op->arena};
 	for (const struct engine_row *row = found.rows; row != found.rows + found.count; row++)
 		if (!row->is_damaged || s->table == &vault_table)
 			mutations_put(
@@ -129,9 +128,8 @@ static struct error *spool_page(struct op *op, void *context, struct engine_rows
 
 static struct error *spool_earlier_rows(struct reading *r, const struct scanning *s)
 {
-	struct mutations rows;
 	size_t kept = 0;
-	mutations_init(&rows, &r->op->arena);
+	struct mutations rows = {.arena = &r->op->arena};
 	struct error *err = r->sink->get_earlier_rows(r->op, r->sink->context, s->partition, &rows);
 	if (err)
 		return error_is_outage(err) ? err : error_reclassify(err, ERR_CORRUPT);
@@ -313,7 +311,7 @@ static struct error *end_page(struct reading *r, struct arena_mark mark)
 	for (size_t i = 0; i < r->rows.count; i++)
 		TRY(r->sink->add_row(r->op, r->sink->context, &r->rows.items[i]));
 	arena_release(&r->op->arena, mark);
-	mutations_init(&r->rows, &r->op->arena);
+	r->rows = (struct mutations){.arena = &r->op->arena};
 	r->contents = NULL;
 	r->content_count = 0;
 	return NULL;
@@ -599,7 +597,7 @@ struct error *account_image_read(struct op *op, struct mail_store *store, struct
 		.projections = ROW_SPOOL_INIT,
 		.vault = ROW_SPOOL_INIT};
 	*ret_image = (struct account_image){0};
-	mutations_init(&r.rows, &op->arena);
+	r.rows = (struct mutations){.arena = &op->arena};
 	struct error *err = read_image(&r);
 	const char **problems = ARENA_ARRAY(&op->arena, const char *, ret_image->problem_count + 1);
 	for (size_t i = 0; i < ret_image->problem_count; i++)

@@ -83,7 +83,7 @@ static struct error *take(
 struct error *row_spool_next(struct op *op, struct row_spool *spool, struct mutations *ret_page)
 {
 	struct reader length, page;
-	mutations_init(ret_page, &op->arena);
+	*ret_page = (struct mutations){.arena = &op->arena};
 	TRY(take(op, spool, sizeof(uint32_t), &length));
 	const uint64_t offset = spool->read_bytes;
 	TRY(take(op, spool, reader_u32(&length), &page));

@@ -40,7 +40,7 @@ struct image_writer *image_writer_new(struct mail_store *store, struct account_i
 {
 	struct image_writer *writer = HEAP_NEW(struct image_writer);
 	*writer = (struct image_writer){.store = store, .account = account};
-	mutations_init(&writer->head, &writer->arena);
+	writer->head = (struct mutations){.arena = &writer->arena};
 	return writer;
 }
 
@@ -295,13 +295,12 @@ struct error *image_writer_finish(struct op *op, struct image_writer *writer)
 	struct engine *engine = writer->store->engine;
 	struct mutation *head = writer->head.items;
 	struct account_static state;
-	struct mutations rows;
 	struct slice current;
 	if (!writer->head.count || head->key.len)
 		return op_fail(op, ERR_CORRUPT, "the account's head is missing");
 	TRY(row_decode(op, &account_static_row, head->value, &state));
 	reset_state(engine->sites, &state);
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 1; i < writer->head.count; i++) {
 		int kind = head[i].key.len ? AT(head[i].key, 0) : 0;
 		if (kind == ACCOUNT_MAILBOX)

@@ -34,14 +34,13 @@ static struct error *delete_some(struct op *op, struct maildrops *drops, struct 
 	const struct maildrop_item *items, size_t count)
 {
 	struct arena *arena = &op->arena;
-	struct mutations entries, rows;
 	uint64_t now_us = clock_realtime_us();
 	struct slice bucket = key_shard(arena, account.uuid.bytes[15] % MAILDROP_DELETED_SHARDS,
 		(uint32_t)(now_us / HOUR_US));
 	struct slice entry = row_encode_in(
 		arena, &maildrop_deleted_row, &(struct maildrop_deleted){account.uuid});
-	mutations_init(&entries, arena);
-	mutations_init(&rows, arena);
+	struct mutations entries = {.arena = arena};
+	struct mutations rows = {.arena = arena};
 	for (size_t i = 0; i < count; i++) {
 		mutations_put(&entries, &maildrop_deleted_table, bucket,
 			key_id_row(arena, BUCKET_ENTRY, items[i].id.uuid), entry, now_us);
@@ -76,11 +75,10 @@ struct round {
 static struct error *collect_some(struct op *op, struct maildrops *drops, struct slice bucket,
 	const struct engine_row *entries, size_t count)
 {
-	struct mutations rows, receipts;
 	struct blob_id contents[ROWS_AT_ONCE];
 	size_t found = 0;
-	mutations_init(&rows, &op->arena);
-	mutations_init(&receipts, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
+	struct mutations receipts = {.arena = &op->arena};
 	for (const struct engine_row *row = entries; row < entries + count; row++) {
 		struct maildrop_deleted entry;
 		struct message_id id;

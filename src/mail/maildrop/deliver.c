@@ -84,8 +84,7 @@ static struct error *store_message(struct op *op, struct maildrops *drops,
 	const struct append_request *request, struct message_id *ret_id)
 {
 	uint64_t begun_ns = clock_boottime_ns();
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	struct error *err = store_content(op, drops, request, &rows, ret_id);
 	if (err)
 		return as_refusal(err);

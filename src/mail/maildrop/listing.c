@@ -121,7 +121,7 @@ struct error *list_messages(struct op *op, struct maildrops *drops, struct accou
 	struct lister lister = {
 		.drops = drops, .account = account, .reach = reach, .items = buf_in(&op->arena)};
 	struct engine_rows marks;
-	mutations_init(&lister.empty_weeks, &op->arena);
+	lister.empty_weeks = (struct mutations){.arena = &op->arena};
 	if (reach == LIST_EVERYWHERE_IF_POSSIBLE && sites_are_cut(drops->engine->sites))
 		lister.reach = LIST_HERE;
 	TRY(read_rows(op, &lister, &maildrop_table, ID_SLICE(account), MAILDROP_WEEK, &marks));

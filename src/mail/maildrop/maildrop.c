@@ -69,9 +69,8 @@ struct error *maildrop_remove(
 {
 	struct arena *arena = &op->arena;
 	struct maildrop_listing listing;
-	struct mutations rows;
 	uint64_t version = MAX_OF(clock_realtime_us(), uuid_made_at_us(account.uuid) + 1);
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_delete(&rows, &maildrop_table, ID_SLICE(account),
 		key_kind_row(arena, MAILDROP_OWNER), version);
 	TRY(engine_write(drops->engine, op, rows.items, rows.count, DURABLE_EVERYWHERE));
@@ -83,7 +82,7 @@ struct error *maildrop_remove(
 	struct engine_rows weeks;
 	TRY(engine_scan(drops->engine, op, &maildrop_table, ID_SLICE(account), SLICE_NONE,
 		SLICE_NONE, SIZE_MAX, false, READ_EVERYWHERE, &weeks));
-	mutations_init(&rows, arena);
+	rows = (struct mutations){.arena = arena};
 	mutations_delete(&rows, &usage_table, usage_partition(arena, account, address),
 		key_id_row(arena, 0, account.uuid), version + WEEK_US);
 	for (size_t i = 0; i < weeks.count; i++)

@@ -16,9 +16,8 @@ static struct error *write_derived(struct op *op, struct engine *engine, struct 
 {
 	const struct log_row log = {.modseq = version, .row.entry = buf_as_slice(entry)};
 	struct row_changes changes;
-	struct mutations all, parts[2];
+	struct mutations all = {.arena = &op->arena}, parts[2];
 	row_changes_init(&changes, &op->arena);
-	mutations_init(&all, &op->arena);
 	TRY(derive_projections(op, account, &log, &changes));
 	TRY(projection_rows(op, engine, &changes, &all));
 	for (size_t part = 0; part < ARRAY_SIZE(parts); part++) {

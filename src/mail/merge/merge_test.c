@@ -328,11 +328,10 @@ static void write_map_locally(struct world *w, struct mail_world *node)
 {
 	const struct mailbox_finder finder = {find_any_mailbox};
 	struct op *op = &node->op;
-	struct mutations out;
 	struct log_row *rows;
 	size_t count;
 	bool complete;
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	assert_null(
 		commit_log_since(op, node->store->commit, w->account, 0, &rows, &count, &complete));
 	assert_null(map_refresh(op, node->engine, &finder, rows, count, &out));
@@ -386,9 +385,8 @@ static void the_content_of_sent_mail_is_collected(void **state)
 {
 	struct world *w = *state;
 	struct mail_world *a = &w->nodes[A];
-	struct mutations rows;
 	struct blob_id id;
-	mutations_init(&rows, &a->op.arena);
+	struct mutations rows = {.arena = &a->op.arena};
 	assert_null(held_content_put(&a->op, a->store, SLICE("sent"), 0, &rows, &id));
 	assert_null(engine_write(a->engine, &a->op, rows.items, rows.count, DURABLE));
 	assert_int_equal(reclaim(a), 0);
@@ -992,8 +990,8 @@ static struct append_result deliver_numbered(struct mail_world *node, int number
 	const struct append_request request = {.account = node->account,
 		.path = SLICE("INBOX"),
 		.once_key = slice_of(key, sizeof(key)),
-		.content = slice_from_cstr(arena_printf(&op.arena,
-			"Message-ID: <%d@x>\r\nReferences: <0@x>\r\nSubject: s\r\n\r\n", number))};
+		.content = slice_printf(&op.arena,
+			"Message-ID: <%d@x>\r\nReferences: <0@x>\r\nSubject: s\r\n\r\n", number)};
 	struct error *err = mailbox_append(&op, node->store, &request, &result);
 	if (err)
 		fail_msg("%s", error_chain(&op.arena, err));

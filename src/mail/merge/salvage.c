@@ -78,8 +78,8 @@ static struct error *update_folders_from_log(struct salvage *s, const struct log
 		if (!folder) {
 			folder = ARENA_NEW(arena, struct account_mailbox);
 			folder->uidvalidity = item.uidvalidity;
-			folder->path = slice_from_cstr(arena_printf(
-				arena, "Recovered %s", uuid_text(arena, item.mailbox.uuid)));
+			folder->path = slice_printf(
+				arena, "Recovered %s", uuid_text(arena, item.mailbox.uuid));
 			hash_map_put(&s->folders, ID_SLICE(item.mailbox), folder);
 		}
 		folder->uidnext = MAX_OF(folder->uidnext, item.uid + 1);
@@ -224,7 +224,7 @@ struct error *source_pin_local(struct op *op, struct mail_store *store, struct a
 		return err;
 	if (takes_all || err || !has_copy) {
 		struct salvage s = {.op = op, .store = store};
-		mutations_init(&s.rows, &op->arena);
+		s.rows = (struct mutations){.arena = &op->arena};
 		err = salvage_rows(&s, account, epoch, &rows);
 		hash_map_done(&s.folders);
 		TRY(err);

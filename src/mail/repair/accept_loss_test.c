@@ -58,9 +58,8 @@ static void lose_last_trimmed_rows(struct mail_world *w, size_t count)
 	struct slice partition = key_log_segment(&w->op.arena, w->account, 0);
 	const struct engine_rows log = read_partition(w, &account_log_table, partition);
 	struct account_static state;
-	struct mutations gone;
 	assert_null(commit_read_state(&w->op, w->store->commit, w->account, &state));
-	mutations_init(&gone, &w->op.arena);
+	struct mutations gone = {.arena = &w->op.arena};
 	for (size_t i = log.count; i-- > 0 && gone.count < count;)
 		if (log.rows[i].version <= state.trimmed)
 			mutations_delete(&gone, &account_log_table, partition, log.rows[i].key,
@@ -123,9 +122,8 @@ static void put_head_back(
 	struct mail_world *w, struct slice partition, const struct engine_rows *old)
 {
 	const struct engine_rows now = read_partition(w, &account_table, partition);
-	struct mutations rows;
 	struct slice current;
-	mutations_init(&rows, &w->op.arena);
+	struct mutations rows = {.arena = &w->op.arena};
 	for (size_t i = 0; i < old->count; i++)
 		mutations_put(
 			&rows, &account_table, partition, old->rows[i].key, old->rows[i].value, 0);

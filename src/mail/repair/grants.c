@@ -66,7 +66,7 @@ static struct error *find_missing(struct op *op, struct granting *g)
 {
 	struct account_static state;
 	struct mailbox_list list;
-	mutations_init(&g->missing, &op->arena);
+	g->missing = (struct mutations){.arena = &op->arena};
 	row_changes_init(&g->pending, &op->arena);
 	TRY(commit_read_state(op, g->store->commit, g->account, &state));
 	TRY(mailbox_list(op, g->store, g->account, &list));

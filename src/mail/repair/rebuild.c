@@ -33,8 +33,7 @@ struct work {
 /* Moves the head's log rows to account_log. It writes the same rows as a trim would. */
 static struct error *save_tail(struct op *op, struct work *w)
 {
-	struct mutations copies;
-	mutations_init(&copies, &op->arena);
+	struct mutations copies = {.arena = &op->arena};
 	for (const struct engine_row *row = w->rows.rows + 1; row < w->rows.rows + w->rows.count;
 		row++) {
 		struct reader key = reader_of(row->key);
@@ -56,10 +55,9 @@ static struct error *apply_page(
 	struct op *op, struct work *w, const struct log_row *log, size_t count)
 {
 	struct row_changes changes;
-	struct mutations rows;
 	size_t kept = 0;
 	row_changes_init(&changes, &op->arena);
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++)
 		TRY(derive_projections(op, w->r->account, &log[i], &changes));
 	TRY(projection_rows(op, w->engine, &changes, &rows));
@@ -137,8 +135,7 @@ static void make_path_unique(struct op *op, struct work *w, struct account_mailb
 {
 	const struct slice path = folder->path;
 	for (unsigned number = 2; hash_map_find(&w->paths, folder->path); number++)
-		folder->path = slice_from_cstr(
-			arena_printf(&op->arena, SLICE_FMT " (%u)", SLICE_ARG(path), number));
+		folder->path = slice_printf(&op->arena, SLICE_FMT " (%u)", SLICE_ARG(path), number);
 	hash_map_put(&w->paths, folder->path, w);
 	if (folder->path.len != path.len)
 		ADD_FINDING(op, w->r->report,
@@ -288,7 +285,7 @@ struct error *rebuild_head(struct op *op, struct rebuild *rebuild)
 	struct work w = {.r = rebuild, .engine = rebuild->store->engine};
 	struct arena periods = {0};
 	uid_set_init(&w.periods, &periods);
-	mutations_init(&w.changes, &op->arena);
+	w.changes = (struct mutations){.arena = &op->arena};
 	struct error *err = run(op, &w);
 	hash_map_done(&w.paths);
 	arena_done(&periods);

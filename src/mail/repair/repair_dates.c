@@ -62,9 +62,8 @@ static struct error *put_missing(
 {
 	struct arena *arena = &op->arena;
 	struct engine_read *reads = ARENA_ARRAY(arena, struct engine_read, count);
-	struct mutations missing;
 	struct snapshot *snapshot;
-	mutations_init(&missing, arena);
+	struct mutations missing = {.arena = arena};
 	for (size_t i = 0; i < count; i++) {
 		const struct date_key key = {
 			messages[i].internal_date_us, messages[i].id, s->mailbox, messages[i].uid};
@@ -102,8 +101,7 @@ static struct error *remove_orphans(
 	struct op *op, struct date_repair *s, struct date_query *query, struct date_key *last)
 {
 	struct date_page page;
-	struct mutations orphans;
-	mutations_init(&orphans, &op->arena);
+	struct mutations orphans = {.arena = &op->arena};
 	TRY(read_applied(op, s->store, s->account, &s->applied));
 	TRY(messages_by_date(op, s->store, s->account, query, &page));
 	for (size_t i = 0; i < page.count; i++) {

@@ -28,8 +28,7 @@ static bool is_wrong(struct op *op, const struct engine_row *row, uint64_t modse
 static struct error *repair_page(
 	struct op *op, struct engine *engine, struct page *page, struct repair_report *report)
 {
-	struct mutations out;
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	TRY(engine_get_many(engine, op, page->reads, page->count, READ_NORMAL));
 	for (size_t i = 0; i < page->count; i++) {
 		const struct engine_read *read = &page->reads[i];

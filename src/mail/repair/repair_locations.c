@@ -42,7 +42,6 @@ static struct error *put_missing(struct op *op, const struct location_repair *p,
 	struct arena *arena = &op->arena;
 	struct uid_set unplaced = {.arena = arena};
 	struct snapshot *snapshot;
-	struct mutations out;
 	uint64_t version;
 	TRY(find_missing_locations(
 		op, p->store->engine, p->mailbox, p->applied, messages, count, &unplaced));
@@ -50,7 +49,7 @@ static struct error *put_missing(struct op *op, const struct location_repair *p,
 		return NULL;
 	TRY(step_modseq(op, p->store, p->account, &version));
 	TRY(mailbox_snapshot(op, p->store, p->account, p->mailbox, &snapshot));
-	mutations_init(&out, arena);
+	struct mutations out = {.arena = arena};
 	for (size_t i = 0; i < count; i++) {
 		const struct message_location place = {.modseq = messages[i].modseq};
 		struct snapshot_message known;
@@ -118,8 +117,7 @@ static struct error *remove_strays(
 	struct arena *arena = &op->arena;
 	struct slice partition = key_id(arena, message->id.uuid);
 	struct engine_rows rows;
-	struct mutations out;
-	mutations_init(&out, arena);
+	struct mutations out = {.arena = arena};
 	TRY(engine_scan(p->store->engine, op, &message_table, partition,
 		key_kind_row(arena, MESSAGE_LOCATION), key_kind_row(arena, MESSAGE_LOCATION + 1),
 		SIZE_MAX, false, READ_NORMAL, &rows));

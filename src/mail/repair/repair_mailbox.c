@@ -177,8 +177,7 @@ static struct error *rewrite_map(
 	struct op *op, struct mailbox_repair *s, const struct snapshot *rows)
 {
 	struct snapshot_builder builder;
-	struct mutations out;
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	uint32_t last = (s->mailbox.uidnext - 1) >> MAILBOX_MAP_CHUNK_BITS;
 	TRY(drop_stray_chunks(op, s, last, rows->as_of, &out));
 	builder_begin(&builder, rows);
@@ -229,7 +228,7 @@ static struct error *repair_page(
 {
 	struct row_repair *m = context;
 	TRY(repair_keep_pace(op, m->mailbox_repair->scope, count));
-	mutations_init(&m->out, &op->arena);
+	m->out = (struct mutations){.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {
 		uint32_t position;
 		struct snapshot_message right;
@@ -251,8 +250,7 @@ static struct error *repair_page(
 static struct error *remove_strays(
 	struct op *op, struct mailbox_repair *s, const struct row_repair *m)
 {
-	struct mutations out;
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	for (size_t i = 0; i < m->strays.count; i++)
 		for (uint64_t uid = m->strays.ranges[i].first; uid <= m->strays.ranges[i].last;
 			uid++)

@@ -50,7 +50,6 @@ static int tear_down(void **state)
 
 static void write_row(struct world *w, uint32_t uid, const struct message *message)
 {
-	struct mutations rows;
 	/* The damage must outrank the row that it replaces, without being newer than the
 	 * account. */
 	struct mailbox_status status;
@@ -59,7 +58,7 @@ static void write_row(struct world *w, uint32_t uid, const struct message *messa
 	uint64_t version = status.highest_modseq;
 	struct slice partition = key_message_bucket(&w->mail.op.arena, w->inbox, uid);
 	struct slice key = key_u32_row(&w->mail.op.arena, uid);
-	mutations_init(&rows, &w->mail.op.arena);
+	struct mutations rows = {.arena = &w->mail.op.arena};
 	if (message) {
 		struct mailbox_message row;
 		message_to_row(&w->mail.op.arena, message, &row);
@@ -246,10 +245,9 @@ static void a_read_repairs_what_it_finds_missing(void **state)
 static void a_damaged_map_is_rebuilt(void **state)
 {
 	struct world *w = *state;
-	struct mutations rows;
 	for (int i = 0; i < 500; i++)
 		append(w);
-	mutations_init(&rows, &w->mail.op.arena);
+	struct mutations rows = {.arena = &w->mail.op.arena};
 	struct mailbox_map map = {.as_of = clock_realtime_us(), .chunk = SLICE("damage")};
 	mutations_put(&rows, &mailbox_map_table, key_id(&w->mail.op.arena, w->inbox.uuid),
 		key_u32_row(&w->mail.op.arena, 0),
@@ -317,13 +315,12 @@ static void damage_to_the_newest_row_is_repaired(void **state)
 static void damage_log(struct world *w, uint64_t from, uint64_t to)
 {
 	struct engine_rows rows;
-	struct mutations gone;
 	struct slice segment = key_log_segment(&w->mail.op.arena, w->mail.account, 0);
 	assert_null(engine_scan(w->mail.engine, &w->mail.op, &account_log_table, segment,
 		key_u64_row(&w->mail.op.arena, from), key_u64_row(&w->mail.op.arena, to), SIZE_MAX,
 		false, READ_NORMAL, &rows));
 	assert_true(rows.count);
-	mutations_init(&gone, &w->mail.op.arena);
+	struct mutations gone = {.arena = &w->mail.op.arena};
 	for (size_t i = 0; i < rows.count; i++)
 		mutations_delete(
 			&gone, &account_log_table, segment, rows.rows[i].key, rows.rows[i].version);
@@ -551,8 +548,7 @@ static struct audit_report tidy(struct world *w)
 
 static void delete_of_message(struct world *w, const struct message *message, struct slice key)
 {
-	struct mutations rows;
-	mutations_init(&rows, &w->mail.op.arena);
+	struct mutations rows = {.arena = &w->mail.op.arena};
 	mutations_delete(&rows, &message_table, key_id(&w->mail.op.arena, message->id.uuid), key,
 		mail_world_status(&w->mail, "INBOX").highest_modseq);
 	assert_null(engine_write(w->mail.engine, &w->mail.op, rows.items, rows.count, DURABLE));
@@ -625,11 +621,10 @@ static void the_scrub_of_maps_reads_rows_only_for_a_map_that_is_wrong(void **sta
 	builder_drop(&empty);
 	for (size_t i = 0; i < ARRAY_SIZE(chunks); i++) {
 		struct mailbox_map map = {.chunk = chunks[i]};
-		struct mutations rows;
 		assert_int_equal(scrub_maps(w).rows.checked, 0);
 		append(w);
 		map.as_of = mail_world_status(&w->mail, "INBOX").highest_modseq;
-		mutations_init(&rows, arena);
+		struct mutations rows = {.arena = arena};
 		mutations_put(&rows, &mailbox_map_table, key_id(arena, w->inbox.uuid),
 			key_u32_row(arena, 0), row_encode_in(arena, &mailbox_map_row, &map),
 			map.as_of);
@@ -645,12 +640,11 @@ static void a_wrong_map_that_is_read_ahead_hides_no_message(void **state)
 	struct world *w = *state;
 	struct op *op = &w->mail.op;
 	struct snapshot_builder empty;
-	struct mutations rows;
 	builder_begin(&empty, NULL);
 	const struct mailbox_map map = {.chunk = map_encode_chunk(op, &empty, 0),
 		.as_of = mail_world_status(&w->mail, "INBOX").highest_modseq};
 	builder_drop(&empty);
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mutations_put(&rows, &mailbox_map_table, key_id(&op->arena, w->inbox.uuid),
 		key_u32_row(&op->arena, 0), row_encode_in(&op->arena, &mailbox_map_row, &map),
 		map.as_of);
@@ -1019,7 +1013,6 @@ static void a_row_of_the_log_may_stand_in_the_next_segment(void **state)
 	struct mail_world *m = &w->mail;
 	struct account_static account = {0};
 	struct engine_rows last;
-	struct mutations moved;
 	while (!account.segment) {
 		mail_world_commit_nothing(m);
 		assert_null(commit_read_state(&m->op, m->store->commit, m->account, &account));
@@ -1027,7 +1020,7 @@ static void a_row_of_the_log_may_stand_in_the_next_segment(void **state)
 	struct slice first = key_log_segment(&m->op.arena, m->account, 0);
 	assert_null(engine_scan(m->engine, &m->op, &account_log_table, first, SLICE_NONE,
 		SLICE_NONE, 4, true, READ_NORMAL, &last));
-	mutations_init(&moved, &m->op.arena);
+	struct mutations moved = {.arena = &m->op.arena};
 	for (size_t i = 1; i < last.count; i++)
 		mutations_put(&moved, &account_log_table,
 			key_log_segment(&m->op.arena, m->account, 1), last.rows[i].key,

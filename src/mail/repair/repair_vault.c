@@ -290,8 +290,7 @@ static struct error *put_gone(
 
 static struct error *repair_deletions(struct vault_repair *r, struct repair_report *report)
 {
-	struct mutations out;
-	mutations_init(&out, &r->op->arena);
+	struct mutations out = {.arena = &r->op->arena};
 	for (const struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
 		enum collection_state collection_state;
 		bool may_be_purged = deletion->state == GONE_PURGED ||

@@ -31,8 +31,7 @@ static struct error *search_page(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
 	struct location_search *s = context;
-	struct mutations out;
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {
 		uid_set_add(&s->read, messages[i].uid);
 		if (hash_map_find(s->wanted, ID_SLICE(messages[i].id))) {

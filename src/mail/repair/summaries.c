@@ -77,9 +77,8 @@ static struct error *restore_index_rows(
 static struct error *fill_messages(struct op *op, const struct filling *f,
 	const struct message *messages, size_t count, uint64_t version, size_t *ret_rows)
 {
-	struct mutations notes;
 	struct message_summary_columns *stored;
-	mutations_init(&notes, &op->arena);
+	struct mutations notes = {.arena = &op->arena};
 	TRY(summaries_find(op, f->store, messages, count, READ_NORMAL, &stored));
 	f->report->checked += count;
 	for (size_t i = 0; i < count; i++) {

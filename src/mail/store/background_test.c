@@ -237,7 +237,7 @@ static size_t delete_folders(struct mail_world *w, int count)
 	}
 	for (int i = 0; i < count; i++) {
 		AUTO_OP(op, "delete");
-		struct slice path = slice_from_cstr(arena_printf(&op.arena, "f%d", i));
+		struct slice path = slice_printf(&op.arena, "f%d", i);
 		if (i % 10)
 			assert_null(mailbox_delete(&op, w->store, w->account, path, NULL));
 	}

@@ -65,7 +65,7 @@ static struct view read_view(struct mail_world *w)
 
 static struct slice some_text(struct run *r, const char *prefix, size_t choices)
 {
-	return slice_from_cstr(arena_printf(&r->w.op.arena, "%s%zu", prefix, pick(r, choices)));
+	return slice_printf(&r->w.op.arena, "%s%zu", prefix, pick(r, choices));
 }
 
 static struct append_request some_append(struct run *r, struct mailbox_id mailbox)
@@ -75,8 +75,8 @@ static struct append_request some_append(struct run *r, struct mailbox_id mailbo
 	*keyword = some_text(r, "k", 6);
 	struct append_request request = {.account = r->w.account,
 		.mailbox = mailbox,
-		.content = slice_from_cstr(arena_printf(&r->w.op.arena,
-			"Message-ID: <%zu@x>\r\nIn-Reply-To: <%zu@x>\r\n\r\n", id, parent)),
+		.content = slice_printf(&r->w.op.arena,
+			"Message-ID: <%zu@x>\r\nIn-Reply-To: <%zu@x>\r\n\r\n", id, parent),
 		.keywords = keyword};
 	request.flags = (uint16_t)pick(r, 32);
 	request.keyword_count = pick(r, 2);

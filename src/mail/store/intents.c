@@ -72,8 +72,7 @@ struct error *remove_map(
 	struct engine_rows rows;
 	TRY(engine_scan(store->engine, op, &mailbox_map_table, partition, SLICE_NONE, SLICE_NONE,
 		SIZE_MAX, false, READ_NORMAL, &rows));
-	struct mutations gone;
-	mutations_init(&gone, &op->arena);
+	struct mutations gone = {.arena = &op->arena};
 	for (size_t i = 0; i < rows.count; i++)
 		mutations_delete(&gone, &mailbox_map_table, partition, rows.rows[i].key,
 			rows.rows[i].version + 1);

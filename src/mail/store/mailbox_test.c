@@ -379,11 +379,10 @@ static void a_summary_that_was_shown_stays_in_memory(void **state)
 {
 	struct mail_world *w = *state;
 	struct message_summary summary;
-	struct mutations rows;
 	append(w, "INBOX", "Subject: one\r\n\r\n", 0);
 	struct message message = only_message(w);
 	then_the_envelope_has(w, &message, SLICE("one"));
-	mutations_init(&rows, &w->op.arena);
+	struct mutations rows = {.arena = &w->op.arena};
 	mutations_delete(&rows, &message_table, key_id(&w->op.arena, message.id.uuid),
 		key_kind_row(&w->op.arena, MESSAGE_SUMMARY), clock_realtime_us());
 	assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));
@@ -398,12 +397,11 @@ static void a_summary_that_was_shown_stays_in_memory(void **state)
 static void a_summary_that_was_lost_is_written_again_by_who_reads_it(void **state)
 {
 	struct mail_world *w = *state;
-	struct mutations rows;
 	struct message_summary_columns columns;
 	bool found;
 	append(w, "INBOX", "Subject: one\r\n\r\n", 0);
 	struct message message = only_message(w);
-	mutations_init(&rows, &w->op.arena);
+	struct mutations rows = {.arena = &w->op.arena};
 	mutations_delete(&rows, &message_table, key_id(&w->op.arena, message.id.uuid),
 		key_kind_row(&w->op.arena, MESSAGE_SUMMARY), clock_realtime_us());
 	assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));

@@ -354,7 +354,6 @@ static void content_given_up_in_the_microsecond_of_a_commit_is_reclaimed(void **
 {
 	struct world *w = *state;
 	struct op *op = &w->mail.op;
-	struct mutations rows;
 	uint8_t digest[SHA256_SIZE];
 	when_appended(w, NULL);
 	assert_null(w->err);
@@ -364,7 +363,7 @@ static void content_given_up_in_the_microsecond_of_a_commit_is_reclaimed(void **
 	struct blob_candidate candidate = {
 		.blob_id = blob.uuid, .account_id = w->mail.account.uuid};
 	sha256_of(content, digest);
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	assert_null(blob_put(
 		w->mail.store->blobs, op, blob, content, slice_of(digest, SHA256_SIZE), NULL));
 	mutations_put(&rows, &blob_candidate_table,
@@ -651,9 +650,8 @@ static void remember_the_account(struct world *w)
 static void given_a_note_so_old_that_it_is_cleared(struct world *w)
 {
 	struct arena *arena = &w->mail.op.arena;
-	struct mutations note;
 	uint64_t then_us = clock_realtime_us() - 4 * 3600 * US_PER_S;
-	mutations_init(&note, arena);
+	struct mutations note = {.arena = arena};
 	mutations_put(&note, &dirty_table,
 		key_shard(
 			arena, dirty_shard(w->mail.account), (uint32_t)(then_us / DIRTY_BUCKET_US)),
@@ -713,13 +711,12 @@ static struct error *scan_of_others(struct engine *engine, struct op *op, const 
 static void given_candidates_of_unread_accounts(struct world *w, uint8_t count)
 {
 	struct arena *arena = &w->mail.op.arena;
-	struct mutations rows;
 	struct slice *partitions;
 	size_t partition_count;
 	assert_null(engine_partitions(w->mail.engine, &w->mail.op, &blob_candidate_table,
 		SLICE_NONE, 2, &partitions, &partition_count));
 	assert_int_equal(partition_count, 1);
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	for (size_t i = 0; i < ARRAY_SIZE(unread); i++)
 		unread[i].uuid = uuid_v7();
 	for (uint8_t i = 0; i < count; i++) {
@@ -1138,8 +1135,7 @@ static void resolve_with_hole(struct world *w, enum hole hole)
 	assert_null(commit_log_since(&w->mail.op, w->mail.store->commit, w->mail.account,
 		entry.expected_modseq, &rows, &count, &complete));
 	assert_true(count > 3 && rows[2].modseq < at.trimmed);
-	struct mutations lost;
-	mutations_init(&lost, &w->mail.op.arena);
+	struct mutations lost = {.arena = &w->mail.op.arena};
 	const uint64_t chosen = hole == HOLE_LAST ? at.trimmed : rows[hole == HOLE_MIDDLE].modseq;
 	for (size_t i = 0; i < count && rows[i].modseq <= at.trimmed; i++)
 		if (hole == HOLE_ALL || rows[i].modseq == chosen)
@@ -1167,8 +1163,7 @@ static bool deletions_arrive;
 static struct error *write_some(struct engine *engine, struct op *op,
 	const struct mutation *mutations, size_t count, enum engine_durability durability)
 {
-	struct mutations arrive;
-	mutations_init(&arrive, &op->arena);
+	struct mutations arrive = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {
 		const struct mutation *m = &mutations[i];
 		if (m->table == &blob_candidate_table)

@@ -212,8 +212,8 @@ static struct error *recreate(struct op *op, struct undoing *u, const struct fol
 				u, LINE_CHANGE, "restore the folder " SLICE_FMT, SLICE_ARG(path));
 			return NULL;
 		}
-		path = slice_from_cstr(arena_printf(
-			&op->arena, SLICE_FMT " (restored %u)", SLICE_ARG(wanted), attempt));
+		path = slice_printf(
+			&op->arena, SLICE_FMT " (restored %u)", SLICE_ARG(wanted), attempt);
 	}
 	return folder->path.len
 		       ? NULL

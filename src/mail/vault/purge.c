@@ -67,7 +67,7 @@ struct purging {
 static struct purging purging_of(struct op *op, struct account_id account)
 {
 	struct purging purging = {account, .ids = buf_in(&op->arena)};
-	mutations_init(&purging.marked, &op->arena);
+	purging.marked = (struct mutations){.arena = &op->arena};
 	return purging;
 }
 

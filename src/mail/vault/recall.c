@@ -258,7 +258,7 @@ static struct error *find_substitute(struct op *op, struct mail_store *store,
 		*ret_id = folder.id;
 		if (!folder.acl.len)
 			return NULL;
-		path = slice_from_cstr(arena_printf(&op->arena, SUBSTITUTE_FOLDER " %u", number));
+		path = slice_printf(&op->arena, SUBSTITUTE_FOLDER " %u", number);
 	}
 	TRY(mailbox_subscribe(op, store, account, path, true));
 	return mailbox_create_unshared(op, store, account, path, 0, ret_id);

@@ -52,8 +52,7 @@ static struct error *mark_restored(struct op *op, struct mail_store *store,
 {
 	struct commit_change *unlogged = ARENA_ARRAY(&op->arena, struct commit_change, count + 1);
 	size_t unlogged_count = 0;
-	struct mutations marked;
-	mutations_init(&marked, &op->arena);
+	struct mutations marked = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {
 		vault_put_mark(op, ids[i], &rows[i], GONE_RESTORED, &marked);
 		if (!is_logged[i])
@@ -123,8 +122,8 @@ static struct error *find_own_path(struct op *op, struct mail_store *store,
 	if (own)
 		*ret_path = own->path;
 	else if (!err && named.acl.len)
-		*ret_path = slice_from_cstr(arena_printf(
-			&op->arena, "Restored-Messages/" SLICE_FMT, SLICE_ARG(gone->path)));
+		*ret_path = slice_printf(
+			&op->arena, "Restored-Messages/" SLICE_FMT, SLICE_ARG(gone->path));
 	return NULL;
 }
 

@@ -20,8 +20,7 @@ static struct message_id given(struct mail_world *w, size_t number, struct messa
 	struct append_result result;
 	const struct append_request request = {.account = alice,
 		.path = SLICE("INBOX"),
-		.content =
-			slice_from_cstr(arena_printf(&w->op.arena, "Subject: %zu\r\n\r\n", number)),
+		.content = slice_printf(&w->op.arena, "Subject: %zu\r\n\r\n", number),
 		.internal_date_us = (1 + number / 2) * US_PER_S,
 		.origin = origin};
 	assert_null(mailbox_append(&w->op, w->store, &request, &result));

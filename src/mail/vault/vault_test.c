@@ -292,7 +292,6 @@ static void a_message_is_restored_once(void **state)
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
 	/* The mark is lost, but the idempotency key still prevents a second restore. */
 	when_applied(w);
-	struct mutations lost;
 	struct message_deletion gone = {.modseq = 1};
 	bool found;
 	struct engine_row row;
@@ -302,7 +301,7 @@ static void a_message_is_restored_once(void **state)
 	assert_true(found);
 	assert_null(row_decode(&w->op, &message_deletion_row, row.value, &gone));
 	gone.state = GONE_KEPT;
-	mutations_init(&lost, &w->op.arena);
+	struct mutations lost = {.arena = &w->op.arena};
 	mutations_put(&lost, &message_table, key_id(&w->op.arena, was.message.uuid),
 		key_kind_row(&w->op.arena, MESSAGE_DELETION),
 		row_encode_in(&w->op.arena, &message_deletion_row, &gone), row.version + 1);
@@ -437,14 +436,13 @@ static void nothing_is_damaged_by_what_the_vault_does(void **state)
 static void when_the_vault_is_damaged(struct mail_world *w, struct message_id message, bool is_cut)
 {
 	struct arena *arena = &w->op.arena;
-	struct mutations rows;
 	uint64_t now_us = clock_realtime_us();
 	struct slice partitions[] = {
 		key_id(arena, message.uuid), key_vault(arena, w->account, now_us)};
 	struct slice keys[] = {
 		key_kind_row(arena, MESSAGE_DELETION), key_id_row(arena, 0, message.uuid)};
 	const struct table *tables[] = {&message_table, &vault_table};
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
 		if (is_cut)
 			mutations_put(
@@ -481,7 +479,6 @@ static void a_restored_message_is_not_listed_after_repair(void **state)
 	struct mail_world *w = *state;
 	struct append_result back;
 	struct engine_row unmarked;
-	struct mutations rows;
 	bool found;
 	struct message_id id = given(w, "INBOX", mail).message;
 	struct slice partition = key_id(&w->op.arena, id.uuid);
@@ -496,7 +493,7 @@ static void a_restored_message_is_not_listed_after_repair(void **state)
 	when_something_else_happens(w);
 	assert_int_equal(rows_that_solve_puts_right(w), 0);
 
-	mutations_init(&rows, &w->op.arena);
+	struct mutations rows = {.arena = &w->op.arena};
 	mutations_put(&rows, &message_table, partition, key, unmarked.value, clock_realtime_us());
 	assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));
 	assert_true(is_kept(w, id));
@@ -565,14 +562,13 @@ static void an_old_candidate_without_a_location_is_sought_in_mailboxes(void **st
 {
 	struct mail_world *w = *state;
 	struct arena *arena = &w->op.arena;
-	struct mutations old;
 	uint64_t then_us = clock_realtime_us() - 61 * 86400 * US_PER_S;
 	struct append_result result = given(w, "INBOX", "x\r\n");
 	struct blob_candidate candidate = {
 		.blob_id = result.message.uuid, .account_id = w->account.uuid};
 	when_something_else_happens(w);
 	mail_world_lose_location(w, result.message);
-	mutations_init(&old, arena);
+	struct mutations old = {.arena = arena};
 	mutations_put(&old, &blob_candidate_table, key_candidates(arena, result.message, then_us),
 		key_id_row(arena, 0, result.message.uuid),
 		row_encode_in(arena, &blob_candidate_row, &candidate), then_us);
@@ -663,7 +659,6 @@ static void a_message_is_found_by_its_message_id_as_long_as_it_is_kept(void **st
 /* Stores a message as a version without the Message-ID index did. */
 static struct message_id given_unnoted(struct mail_world *w, const char *content)
 {
-	struct mutations old;
 	struct append_result result;
 	struct message_summary summary;
 	struct arena *arena = &w->op.arena;
@@ -681,7 +676,7 @@ static struct message_id given_unnoted(struct mail_world *w, const char *content
 		.envelope = summary.envelope,
 		.bodystructure = summary.bodystructure,
 		.format = SUMMARY_FORMAT_SHOWN};
-	mutations_init(&old, arena);
+	struct mutations old = {.arena = arena};
 	mutations_put(&old, &message_table, key_id(arena, result.message.uuid),
 		key_kind_row(arena, MESSAGE_SUMMARY),
 		row_encode_in(arena, &message_summary_row, &columns), clock_realtime_us() + 1);
@@ -754,10 +749,9 @@ static void a_list_is_right_though_its_rows_are_damaged(void **state)
 
 static void when_its_summary_is_damaged(struct mail_world *w, struct message_id id, bool is_cut)
 {
-	struct mutations rows;
 	struct slice partition = key_id(&w->op.arena, id.uuid);
 	struct slice key = key_kind_row(&w->op.arena, MESSAGE_SUMMARY);
-	mutations_init(&rows, &w->op.arena);
+	struct mutations rows = {.arena = &w->op.arena};
 	if (is_cut)
 		mutations_put(
 			&rows, &message_table, partition, key, SLICE("x"), clock_realtime_us());

@@ -135,9 +135,8 @@ static void put_recipient_text(struct report *report, const struct queue_recipie
 		buf_printf(out, "    %s\r\n", text);
 	if (recipient->is_peer_reply)
 		put_wrapped(report, "    ",
-			slice_from_cstr(
-				arena_printf(report->arena, SLICE_FMT " replied: " SLICE_FMT,
-					SLICE_ARG(recipient->peer), SLICE_ARG(recipient->reply))),
+			slice_printf(report->arena, SLICE_FMT " replied: " SLICE_FMT,
+				SLICE_ARG(recipient->peer), SLICE_ARG(recipient->reply)),
 			"    ");
 	else if (recipient->state != QUEUE_DELIVERED)
 		put_wrapped(report, "    ", recipient->reply, "    ");

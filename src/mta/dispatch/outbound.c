@@ -413,11 +413,11 @@ static void relay_to_old_server(struct op *op, struct outbound *outbound,
 	struct transport_attempt sending = attempt_of(item);
 	sending.sender = envelope->sender;
 	sending.route = SLICE(OLD_SERVER_ROUTE);
-	sending.added_header = slice_from_cstr(arena_printf(&op->arena,
-		RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s%s", SLICE_ARG(recipient->address),
+	sending.added_header = slice_printf(&op->arena, RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s%s",
+		SLICE_ARG(recipient->address),
 		inner_server_stranger_field(
 			op, envelope->flags, envelope->login_tenant.name.len, content),
-		junk_field(envelope, content)));
+		junk_field(envelope, content));
 	sending.content = content;
 	sending.recipients = &to;
 	sending.recipient_count = 1;

@@ -80,8 +80,8 @@ struct error *prober_check(struct op *op, void *prober, struct slice address)
 /* The refusal omits the other server's text, which may name that server's hosts and paths. */
 static struct slice refusal_of(struct op *op, const struct transport_recipient *to)
 {
-	return slice_from_cstr(arena_printf(
-		&op->arena, "550 %s The recipient's server refuses this address", to->status));
+	return slice_printf(
+		&op->arena, "550 %s The recipient's server refuses this address", to->status);
 }
 
 struct error *prober_ask(

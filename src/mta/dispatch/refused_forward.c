@@ -97,12 +97,12 @@ static struct slice compose_notice(struct op *op, const struct delivery_service 
 		&out, (struct date){.seconds = (int64_t)(clock_realtime_us() / US_PER_S)});
 	buf_append(&out, SLICE("\r\nAuto-Submitted: auto-generated\r\nMIME-Version: 1.0\r\n"));
 	compose_text(&out, "text/plain",
-		slice_from_cstr(arena_printf(arena,
+		slice_printf(arena,
 			"A message could not be forwarded to " SLICE_FMT ":\r\n\r\n    " SLICE_FMT
 			"\r\n\r\n"
 			"It was delivered to this mailbox, as is any other message that cannot\r\n"
 			"be forwarded. You get this notice at most once a day.\r\n",
-			SLICE_ARG(failed->address), SLICE_ARG(failed->reply))));
+			SLICE_ARG(failed->address), SLICE_ARG(failed->reply)));
 	return buf_as_slice(&out);
 }
 

@@ -100,8 +100,8 @@ static void keep(struct sending *s, const struct send_batch *batch, struct slice
 		return;
 	}
 	set_all(batch, QUEUE_DELETED, SLICE("5.7.1"),
-		slice_from_cstr(arena_printf(
-			&op->arena, "Moved to the repository " SLICE_FMT, SLICE_ARG(repository))));
+		slice_printf(
+			&op->arena, "Moved to the repository " SLICE_FMT, SLICE_ARG(repository)));
 }
 
 static void store_as_failed(
@@ -148,8 +148,7 @@ static bool carry_out(
 		keep(s, batch, decision->stored.repository, decision->stored.reason);
 	else if (decision->verdict == VERDICT_DISCARD)
 		set_all(batch, QUEUE_DELETED, SLICE("5.7.1"),
-			slice_from_cstr(arena_printf(
-				&s->op->arena, "Discarded by the rule %s", decision->rule)));
+			slice_printf(&s->op->arena, "Discarded by the rule %s", decision->rule));
 	else if (decision->verdict != VERDICT_ACCEPT)
 		set_all(batch, decision->verdict == VERDICT_DEFER ? QUEUE_PENDING : QUEUE_FAILED,
 			status, decision->reply);

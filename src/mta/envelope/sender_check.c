@@ -27,8 +27,8 @@ static struct error *is_allowed(
 {
 	struct op *op = check->op;
 	struct slice hosted;
-	struct slice address = slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
-		SLICE_ARG(author->local), SLICE_ARG(author->host)));
+	struct slice address = slice_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
+		SLICE_ARG(author->local), SLICE_ARG(author->host));
 	TRY(access_may_send_as(op, check->accounts, check->account, address, ret_is));
 	if (!*ret_is && !check->is_script)
 		TRY(send_as_allows(op, check->accounts, check->account, address, ret_is));

@@ -36,8 +36,8 @@ struct slice plan_only_author(const struct plan *plan)
 			continue;
 		if (author.len)
 			return SLICE_NONE;
-		author = slice_from_cstr(arena_printf(arena, SLICE_FMT "@" SLICE_FMT,
-			SLICE_ARG(one->local), SLICE_ARG(one->host)));
+		author = slice_printf(arena, SLICE_FMT "@" SLICE_FMT, SLICE_ARG(one->local),
+			SLICE_ARG(one->host));
 	}
 	return author.len ? normalised(plan, author) : author;
 }

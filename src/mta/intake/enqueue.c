@@ -95,8 +95,8 @@ static struct error *prepare_forward(struct acceptance *a,
 		fail(target, SLICE(LOOP_REPLY));
 		return NULL;
 	}
-	target->header = slice_from_cstr(arena_printf(
-		&a->op->arena, "Delivered-To: " SLICE_FMT "\r\n", SLICE_ARG(recipient->address)));
+	target->header = slice_printf(
+		&a->op->arena, "Delivered-To: " SLICE_FMT "\r\n", SLICE_ARG(recipient->address));
 	/* If one tenant's alias leads to another tenant's alias, the mail is sent in the name of
 	 * the last alias. */
 	bool has_crossed = false;
@@ -134,8 +134,8 @@ static struct error *assign_flow(
 	target->flow = via.len ? via : a->mail->login;
 	TRY(tenant_of(a->op, accounts, target->flow, &tenant));
 	if (tenant.len)
-		target->flow = slice_from_cstr(arena_printf(
-			&a->op->arena, QUEUE_TENANT_PREFIX SLICE_FMT, SLICE_ARG(tenant)));
+		target->flow = slice_printf(
+			&a->op->arena, QUEUE_TENANT_PREFIX SLICE_FMT, SLICE_ARG(tenant));
 	return NULL;
 }
 
@@ -179,10 +179,10 @@ static struct error *prepare_inbound(
 	TRY(tenant_of(a->op, a->service->accounts, a->mail->login, &tenant));
 	if (!target->route.len)
 		target->route = route;
-	target->header = slice_from_cstr(arena_printf(&a->op->arena,
-		RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s%s", SLICE_ARG(address),
+	target->header = slice_printf(&a->op->arena, RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s%s",
+		SLICE_ARG(address),
 		inner_server_stranger_field(a->op, a->mail->flags, tenant.len, a->mail->content),
-		is_untrusted ? UNTRUSTED_FIELD ": yes\r\n" : ""));
+		is_untrusted ? UNTRUSTED_FIELD ": yes\r\n" : "");
 	if (has_passed(a->mail->content, SLICE(RELAYED_TO_FIELD), address))
 		fail(target, SLICE(LOOP_REPLY));
 	return NULL;

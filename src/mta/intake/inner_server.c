@@ -106,8 +106,8 @@ static bool is_author_replaced(struct op *op, struct slice content, struct slice
 		address_list_parse(&op->arena, from.value, &authors);
 	return authors.count != 1 ||
 	       !slice_equal_nocase(slice_trim(list.value),
-		       slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
-			       SLICE_ARG(authors.items->local), SLICE_ARG(authors.items->host))));
+		       slice_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
+			       SLICE_ARG(authors.items->local), SLICE_ARG(authors.items->host)));
 }
 
 struct error *inner_server_check_return(

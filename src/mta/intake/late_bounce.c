@@ -39,9 +39,8 @@ struct error *late_bounce_prepare(
 	/* The sender can be another server's SRS address, which was left as it is. */
 	if (err)
 		return error_is_temporary(err) ? err : NULL;
-	target->header = slice_from_cstr(
-		arena_printf(&op->arena, SLICE_FMT FORWARDER_FIELD SLICE_FMT " %s\r\n",
-			SLICE_ARG(target->header), SLICE_ARG(hash), text));
+	target->header = slice_printf(&op->arena, SLICE_FMT FORWARDER_FIELD SLICE_FMT " %s\r\n",
+		SLICE_ARG(target->header), SLICE_ARG(hash), text);
 	return NULL;
 }
 

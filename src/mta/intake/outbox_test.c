@@ -122,11 +122,10 @@ static void mail_that_everybody_got_is_not_queued_again(void **state)
 static void deferred_mail_is_queued_again_if_it_is_discarded(void **state)
 {
 	struct world *w = *state;
-	struct mutations rows;
 	w->defers[1] = true;
 	attempt_all(w);
 	assert_false(finish(w));
-	mutations_init(&rows, &w->mail.op.arena);
+	struct mutations rows = {.arena = &w->mail.op.arena};
 	mail_put_deletes(&rows, w->mail.engine, w->entry.queue_id, ARRAY_SIZE(addresses));
 	assert_null(engine_write(w->mail.engine, &w->mail.op, rows.items, rows.count, DURABLE));
 	w->defers[1] = false;

@@ -177,8 +177,7 @@ static struct error *send_notice(struct op *op, const struct notifier *notifier,
 	struct rule_notice notice = *given;
 	struct slice domain;
 	TRY(own_mail_domain(op, notifier->service, notice.about, notifier->sender, &domain));
-	struct slice postmaster =
-		slice_from_cstr(arena_printf(arena, "postmaster@" SLICE_FMT, SLICE_ARG(domain)));
+	struct slice postmaster = slice_printf(arena, "postmaster@" SLICE_FMT, SLICE_ARG(domain));
 	struct slice from = notice.from.len ? notice.from : postmaster;
 	struct delivery_recipient recipient = {.address = notice.to};
 	TRY(intake_resolve_own(op, notifier->service, &recipient));

@@ -101,8 +101,7 @@ static void log_outcomes(const struct plan *plan)
 		.user = mail->forwarder.len ? mail->forwarder : mail->login};
 	mail_event_describe(&plan->op->arena, mail->content, &common);
 	if (plan->facts.is_spam_tested)
-		common.spam_score = slice_from_cstr(
-			arena_printf(&plan->op->arena, "%.2f", plan->facts.spam_score));
+		common.spam_score = slice_printf(&plan->op->arena, "%.2f", plan->facts.spam_score);
 	common.spam_reasons = plan->spam_reasons;
 	common.author_address = plan->author;
 	common.author_standing = plan_author_is_unproven(plan) ? AUTHOR_UNPROVEN : AUTHOR_ORDINARY;

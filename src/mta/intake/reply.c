@@ -20,8 +20,8 @@ static enum severity severity_of(const struct intake_outcome *outcome)
 
 struct slice reply_with_id(struct op *op, struct slice reply)
 {
-	return slice_from_cstr(arena_printf(
-		&op->arena, SLICE_FMT " (%s)", SLICE_ARG(reply), uuid_text(&op->arena, op->id)));
+	return slice_printf(
+		&op->arena, SLICE_FMT " (%s)", SLICE_ARG(reply), uuid_text(&op->arena, op->id));
 }
 
 static struct slice partial_refusal(struct op *op, const struct addressee *refused)
@@ -29,11 +29,11 @@ static struct slice partial_refusal(struct op *op, const struct addressee *refus
 	struct slice text = refused->outcome.reply, code, status;
 	slice_split(&text, ' ', &code);
 	slice_split(&text, ' ', &status);
-	return slice_from_cstr(arena_printf(&op->arena,
+	return slice_printf(&op->arena,
 		SLICE_FMT " " SLICE_FMT
 			  " Delivered to some recipients, but not to <%.100s>: %.300s",
 		SLICE_ARG(code), SLICE_ARG(status),
-		arena_cstr(&op->arena, refused->recipient.address), arena_cstr(&op->arena, text)));
+		arena_cstr(&op->arena, refused->recipient.address), arena_cstr(&op->arena, text));
 }
 
 /* The sender reads this text, and must not learn which users an address leads to or how much mail

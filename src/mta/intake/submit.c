@@ -288,8 +288,8 @@ static void settle(struct submitting *s, struct submission_recipient *recipient,
 		const struct error *err = refused->err;
 		target.outcome = SUBMISSION_FAILED;
 		reply = !err ? refused->reply
-			     : slice_from_cstr(arena_printf(&s->op->arena, "550 5.0.0 %s",
-				       err->kind == ERR_LIMIT ? "Mailbox full" : err->message));
+			     : slice_printf(&s->op->arena, "550 5.0.0 %s",
+				       err->kind == ERR_LIMIT ? "Mailbox full" : err->message);
 	} else if (direct < count) {
 		return;
 	}

@@ -180,10 +180,10 @@ static struct slice admit(
 		log_warn(op, "sending-limit-reached", FIELD_TEXT("login", tally->login),
 			FIELD_U64("limit", limit), FIELD_TEXT("counter", names[kind]));
 	tally->refused_ns = clock_monotonic_ns();
-	return slice_from_cstr(arena_printf(&op->arena,
+	return slice_printf(&op->arena,
 		"451 4.7.1 This would exceed your limit of %llu recipients a day; try again after "
 		"midnight UTC",
-		(unsigned long long)limit));
+		(unsigned long long)limit);
 }
 
 /* The caller holds the lock. */
@@ -291,10 +291,10 @@ struct error *sent_counter_charge_tenant(struct op *op, struct sent_counter *cou
 	store(op, counter, &row);
 
 	if (!fits)
-		*ret_refusal = slice_from_cstr(arena_printf(&op->arena,
+		*ret_refusal = slice_printf(&op->arena,
 			"451 4.7.1 This would exceed your organisation's limit of %llu outside "
 			"recipients a day; try again after midnight UTC",
-			(unsigned long long)limit));
+			(unsigned long long)limit);
 	return NULL;
 }
 

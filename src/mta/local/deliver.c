@@ -307,9 +307,9 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 	struct append_result result;
 	*ret_result = (struct delivery_result){0};
 	steps_record_detail(op, target->account.uuid, "accepted", "to be delivered",
-		mail->login.len ? slice_from_cstr(arena_printf(
-					  &op->arena, "login " SLICE_FMT, SLICE_ARG(mail->login)))
-				: SLICE(""));
+		mail->login.len
+			? slice_printf(&op->arena, "login " SLICE_FMT, SLICE_ARG(mail->login))
+			: SLICE(""));
 	struct maildrops *drops = mail_store_maildrops(service->store);
 	const struct filing filing = {service, mail, recipient, target, request};
 	struct error *err = file_or_repeat(op, filing, &result, ret_result);

@@ -65,8 +65,7 @@ struct error *outgoing_store(struct op *op, const struct delivery_service *servi
 	const struct outgoing *outgoing, struct outbox_entry *ret_entry)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
-	struct mutations hold;
-	mutations_init(&hold, &op->arena);
+	struct mutations hold = {.arena = &op->arena};
 	struct error *err = held_content_put(op, service->store, encode(&op->arena, outgoing),
 		clock_realtime_us() + HOLD_US, &hold, &ret_entry->content);
 	if (!err)

@@ -37,8 +37,7 @@ static struct error *fetch(
 	struct dns_answer answer;
 	*ret_found = (struct published){0};
 	struct error *err = dns_lookup(op, resolver,
-		slice_from_cstr(arena_printf(&op->arena, "_dmarc." SLICE_FMT, SLICE_ARG(domain))),
-		DNS_TXT, &answer);
+		slice_printf(&op->arena, "_dmarc." SLICE_FMT, SLICE_ARG(domain)), DNS_TXT, &answer);
 	if (err)
 		return err->kind == ERR_INVALID ? NULL : err;
 	size_t count = 0;

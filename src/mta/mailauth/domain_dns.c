@@ -33,8 +33,8 @@
 
 static void add_mx(struct arena *arena, struct domain_dns *dns, struct slice host)
 {
-	dns->records[dns->count++] = (struct domain_record){RECORD_MX, dns->domain,
-		slice_from_cstr(arena_printf(arena, "10 " SLICE_FMT ".", SLICE_ARG(host)))};
+	dns->records[dns->count++] = (struct domain_record){
+		RECORD_MX, dns->domain, slice_printf(arena, "10 " SLICE_FMT ".", SLICE_ARG(host))};
 }
 
 /* Plans the MX records. A list of MX hosts that lacks this node, or has a wildcard, does not say
@@ -71,11 +71,11 @@ static struct slice plan_spf(struct arena *arena, const struct domain_dns *dns)
 			continue;
 		const struct slice value =
 			size ? ip_address_text(arena, &origin->address) : origin->host;
-		const struct slice term = slice_from_cstr(arena_printf(arena, " %s:" SLICE_FMT " ",
+		const struct slice term = slice_printf(arena, " %s:" SLICE_FMT " ",
 			size == 4 ? "ip4"
 			: size    ? "ip6"
 				  : "a",
-			SLICE_ARG(value)));
+			SLICE_ARG(value));
 		if (slice_find(buf_as_slice(&text), term) == text.len)
 			buf_append(&text, slice_from(term, 1));
 	}
@@ -95,8 +95,8 @@ static struct error *plan_dav(struct op *op, struct engine *engine, struct domai
 		engine, op, &domain_table, dns->domain, SLICE_NONE, &domain_row, &found, &row));
 	for (size_t i = 0; found && !row.tenant.len && i < ARRAY_SIZE(services); i++)
 		dns->dav_records[dns->dav_count++] = (struct domain_record){
-			RECORD_DAV, slice_from_cstr(arena_printf(&op->arena, "_%s._tcp." SLICE_FMT,
-					    services[i], SLICE_ARG(dns->domain)))};
+			RECORD_DAV, slice_printf(&op->arena, "_%s._tcp." SLICE_FMT, services[i],
+					    SLICE_ARG(dns->domain))};
 	return NULL;
 }
 
@@ -117,10 +117,9 @@ struct error *domain_dns_plan(struct op *op, struct dkim_signer *signer, struct 
 	}
 	/* Unsigned mail fails DMARC whenever it is forwarded. */
 	dns->records[dns->count++] = (struct domain_record){RECORD_DMARC,
-		slice_from_cstr(arena_printf(arena, "_dmarc." SLICE_FMT, SLICE_ARG(dns->domain))),
-		slice_from_cstr(arena_printf(arena,
-			"v=DMARC1; p=%s; rua=mailto:postmaster@" SLICE_FMT,
-			dns->has_active_key ? "quarantine" : "none", SLICE_ARG(dns->domain)))};
+		slice_printf(arena, "_dmarc." SLICE_FMT, SLICE_ARG(dns->domain)),
+		slice_printf(arena, "v=DMARC1; p=%s; rua=mailto:postmaster@" SLICE_FMT,
+			dns->has_active_key ? "quarantine" : "none", SLICE_ARG(dns->domain))};
 	return plan_dav(op, signer->engine, dns);
 }
 
@@ -135,8 +134,8 @@ static void add_line_once(struct buf *out, const char *line)
 static void add_helo_line(
 	struct arena *arena, struct buf *out, const struct domain_dns *dns, struct slice helo)
 {
-	const bool is_in_zone = slice_ends_with(
-		helo, slice_from_cstr(arena_printf(arena, "." SLICE_FMT, SLICE_ARG(dns->domain))));
+	const bool is_in_zone =
+		slice_ends_with(helo, slice_printf(arena, "." SLICE_FMT, SLICE_ARG(dns->domain)));
 	if (!slice_equal_nocase(helo, dns->domain))
 		add_line_once(
 			out, arena_printf(arena, "\n%s" SLICE_FMT ". IN TXT \"v=spf1 a ~all\"",
@@ -400,8 +399,8 @@ static bool evaluate_spf(
 	struct spf_request request = {.resolver = c->resolver,
 		.client = *client,
 		.helo = c->dns->host,
-		.sender = slice_from_cstr(arena_printf(
-			&c->op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(c->dns->domain)))};
+		.sender = slice_printf(
+			&c->op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(c->dns->domain))};
 	struct spf_result spf = spf_check(c->op, &request);
 	*ret_result = spf.result;
 	if (spf.result == AUTH_NONE)
@@ -567,8 +566,7 @@ static struct error *check_ptr(struct checking *c)
 static struct error *check_host_tlsa(struct checking *c, struct slice host)
 {
 	struct arena *arena = &c->op->arena;
-	const struct slice name =
-		slice_from_cstr(arena_printf(arena, "_25._tcp." SLICE_FMT, SLICE_ARG(host)));
+	const struct slice name = slice_printf(arena, "_25._tcp." SLICE_FMT, SLICE_ARG(host));
 	struct slice chains[SERVED_CHAINS_MAX];
 	struct dns_answer answer;
 	bool has_usable = false;
@@ -724,8 +722,8 @@ static struct error *ask_block_list(struct checking *c, const struct ip_address 
 	const struct slice text = ip_address_text(arena, address);
 	struct dns_answer answer;
 	TRY(dns_lookup(c->op, c->resolver,
-		slice_from_cstr(arena_printf(arena, SLICE_FMT "." SLICE_FMT, SLICE_ARG(reversed),
-			SLICE_ARG(c->record->name))),
+		slice_printf(arena, SLICE_FMT "." SLICE_FMT, SLICE_ARG(reversed),
+			SLICE_ARG(c->record->name)),
 		DNS_A, &answer));
 	for (size_t i = 0; i < answer.count; i++)
 		if (is_listing(answer.records[i].data))
@@ -754,8 +752,7 @@ static struct error *check_block_list(struct checking *c)
 	 * mistyped name. */
 	struct dns_answer answer;
 	TRY(dns_lookup(c->op, c->resolver,
-		slice_from_cstr(arena_printf(
-			&c->op->arena, "2.0.0.127." SLICE_FMT, SLICE_ARG(c->record->name))),
+		slice_printf(&c->op->arena, "2.0.0.127." SLICE_FMT, SLICE_ARG(c->record->name)),
 		DNS_A, &answer));
 	return answer.count ? NULL : op_fail(c->op, ERR_NOT_FOUND, "there is no such block list");
 }

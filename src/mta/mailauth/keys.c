@@ -53,7 +53,7 @@ static struct error *read_set(struct op *op, struct engine *engine, struct slice
 {
 	struct engine_rows rows;
 	*set = (struct key_set){.domain = domain};
-	mutations_init(&set->changes, &op->arena);
+	set->changes = (struct mutations){.arena = &op->arena};
 	TRY(engine_scan(engine, op, &dkim_key_table, domain, SLICE_NONE, SLICE_NONE,
 		DKIM_KEYS_MAX + 1, false, level, &rows));
 	TRY(read_domain(op, engine, level, set));
@@ -177,8 +177,8 @@ bool dkim_selector_is_valid(struct slice selector)
 static struct slice choose_selector(struct arena *arena, const struct dkim_key *key)
 {
 	const char *day = time_text_utc(arena, "%Y%m%d", (int64_t)(key->created_us / US_PER_S));
-	return slice_from_cstr(arena_printf(arena, "%s-%s-%04x",
-		dkim_algorithm_name(key->algorithm), day, (unsigned)random_below(0x10000)));
+	return slice_printf(arena, "%s-%s-%04x", dkim_algorithm_name(key->algorithm), day,
+		(unsigned)random_below(0x10000));
 }
 
 static struct error *add_key(struct op *op, struct key_set *set, void *context)
@@ -418,8 +418,8 @@ struct error *dkim_keys_load(
 
 struct slice dkim_record_name(struct arena *arena, struct slice selector, struct slice domain)
 {
-	return slice_from_cstr(arena_printf(
-		arena, SLICE_FMT "._domainkey." SLICE_FMT, SLICE_ARG(selector), SLICE_ARG(domain)));
+	return slice_printf(
+		arena, SLICE_FMT "._domainkey." SLICE_FMT, SLICE_ARG(selector), SLICE_ARG(domain));
 }
 
 struct slice dkim_record_text(struct arena *arena, const struct dkim_key *key)

@@ -26,8 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		(struct dns_record){SLICE("b.test")});
 	struct spf_request request = {.resolver = &resolver.resolver,
 		.helo = local,
-		.sender = slice_from_cstr(
-			arena_printf(&op.arena, "%s@a.test", arena_cstr(&op.arena, local)))};
+		.sender = slice_printf(&op.arena, "%s@a.test", arena_cstr(&op.arena, local))};
 	if (!ip_address_parse(
 		    size % 2 ? SLICE("192.0.2.1") : SLICE("2001:db8::1"), &request.client))
 		return 0;

@@ -231,7 +231,6 @@ static struct error *start_jobs(
 struct error *queue_add(struct op *op, struct queue *queue, struct queue_request *request)
 {
 	struct addition add = {.queue = queue, .request = request, .begun_ns = clock_boottime_ns()};
-	struct mutations rows, hold;
 	bool may_have_written = false;
 	if (!request->target_count)
 		return op_fail(op, ERR_INTERNAL, "a mail without recipients cannot be queued");
@@ -239,8 +238,8 @@ struct error *queue_add(struct op *op, struct queue *queue, struct queue_request
 		request->envelope.accepted_us = clock_realtime_us();
 	request->envelope.size = request->content.len;
 	request->envelope.datacenter = queue->engine->datacenter;
-	mutations_init(&rows, &op->arena);
-	mutations_init(&hold, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
+	struct mutations hold = {.arena = &op->arena};
 	form_groups(op, &add);
 	request->envelope.group_count = add.count;
 	struct error *err = store_content(op, &add, &rows, &hold);

@@ -102,7 +102,6 @@ static struct error *delete_if_finished(
 	struct op *op, struct queue *queue, const struct queue_item *item)
 {
 	const struct queue_envelope *envelope = &item->envelope;
-	struct mutations rows;
 	for (uint32_t i = 1; i < envelope->group_count; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct queue_item other;
@@ -115,7 +114,7 @@ static struct error *delete_if_finished(
 	}
 	if (!uuid_is_nil(envelope->content_id))
 		TRY(held_content_release(op, queue->store, (struct blob_id){envelope->content_id}));
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mail_put_deletes(&rows, queue->engine, item->id, envelope->group_count);
 	return engine_write(queue->engine, op, rows.items, rows.count, DURABLE);
 }
@@ -133,12 +132,12 @@ static struct error *take_group(
 		return NULL;
 	if (!item_is_finished(&item)) {
 		TRY(add_copy(op, queue, &item));
-		mutations_init(&rows, &op->arena);
+		rows = (struct mutations){.arena = &op->arena};
 		item_put_group_taken(&rows, &item);
 		TRY(engine_write(queue->engine, op, rows.items, rows.count, DURABLE));
 	}
 	TRY(delete_if_finished(op, queue, &item));
-	mutations_init(&rows, &op->arena);
+	rows = (struct mutations){.arena = &op->arena};
 	entry_put_delete(&rows, partition, at);
 	return engine_write(queue->engine, op, rows.items, rows.count, DURABLE);
 }

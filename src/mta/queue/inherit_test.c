@@ -211,8 +211,7 @@ static void write_row(
 	struct world *w, struct uuid id, struct slice key, const struct engine_row *row)
 {
 	struct op *op = w->lost.op;
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	if (row)
 		mutations_put(&rows, &queue_mail_table, key_id(&op->arena, id), key, row->value,
 			uuid_made_at_us(id) + 20);

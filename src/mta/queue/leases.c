@@ -206,8 +206,8 @@ static struct error *acquire(
 	uint64_t begun_ns = clock_boottime_ns();
 	struct queue_shard next = row->state;
 	next.owner = queue->run;
-	next.owner_name = slice_from_cstr(arena_printf(&op->arena, "%s%s", queue->node_name,
-		queue->carrier.is_local_only ? LOCAL_ONLY_SUFFIX : ""));
+	next.owner_name = slice_printf(&op->arena, "%s%s", queue->node_name,
+		queue->carrier.is_local_only ? LOCAL_ONLY_SUFFIX : "");
 	next.epoch++;
 	next.renewals++;
 	next.wall_us = clock_realtime_us();

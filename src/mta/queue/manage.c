@@ -43,8 +43,8 @@ struct walk {
 
 static struct slice format_cursor(struct arena *arena, uint32_t shard, struct position at)
 {
-	return slice_from_cstr(arena_printf(arena, "%u.%llu.%s.%u", shard,
-		(unsigned long long)at.due_us, uuid_text(arena, at.mail), at.group));
+	return slice_printf(arena, "%u.%llu.%s.%u", shard, (unsigned long long)at.due_us,
+		uuid_text(arena, at.mail), at.group);
 }
 
 static struct error *parse_cursor(
@@ -501,7 +501,7 @@ static struct error *order_page(struct walk *walk, struct queue_page *page)
 	USE_DISK_RESERVE(walk->op);
 	AUTO_LOCK(&walk->queue->order_lock);
 	struct arena arena = {0};
-	mutations_init(&walk->orders, &arena);
+	walk->orders = (struct mutations){.arena = &arena};
 	walk->visit = give_order;
 	struct error *err = walk_page(walk, page);
 	if (!err && walk->orders.count) {

@@ -278,12 +278,11 @@ static void check_damage_is_kept_until_deleted(struct world *w, bool is_lost)
 	struct queue_page page = {.limit = 10};
 	struct buf findings = buf_in(&op->arena);
 	struct uuid id = uuid_v7();
-	struct mutations rows;
 	struct queue_item *items;
 	uint64_t recipients;
 	size_t count;
 	assert_null(add(w, id));
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mutations_put(&rows, &queue_mail_table, key_id(&op->arena, id),
 		key_queue_group(&op->arena, QUEUE_GROUP, 0), SLICE("\x09\xff"),
 		uuid_made_at_us(id) + 100);
@@ -404,7 +403,6 @@ static void late_writes_of_a_former_owner_lose(void **state)
 {
 	struct world *w = *state;
 	struct uuid id = uuid_v7();
-	struct mutations late;
 	queue_config.retry_min_ms = 60000;
 	w->defers = true;
 	assert_null(add(w, id));
@@ -412,7 +410,7 @@ static void late_writes_of_a_former_owner_lose(void **state)
 	queue_free(w->queue);
 	start(w);
 	run_until_idle(w);
-	mutations_init(&late, &w->mail.op.arena);
+	struct mutations late = {.arena = &w->mail.op.arena};
 	for (int i = 0; i < 4; i++)
 		item_put_group(&late, &stalled);
 	assert_null(engine_write(w->mail.engine, &w->mail.op, &late.items[3], 1, DURABLE));

@@ -71,7 +71,6 @@ static struct error *adopt_mail(struct op *op, struct engine *engine, struct sli
 	struct slice key = key_kind_row(&op->arena, QUEUE_ENVELOPE);
 	struct queue_envelope envelope;
 	struct engine_row stored;
-	struct mutations rows;
 	struct uuid id;
 	bool found;
 	TRY(engine_get(
@@ -82,7 +81,7 @@ static struct error *adopt_mail(struct op *op, struct engine *engine, struct sli
 	TRY(row_decode(op, &queue_envelope_row, stored.value, &envelope));
 	envelope.shard = 0;
 	envelope.datacenter = engine->datacenter;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mutations_put(&rows, &queue_mail_table, partition, key,
 		row_encode_in(&op->arena, &queue_envelope_row, &envelope), stored.version + 1);
 	for (uint32_t number = 0; number < envelope.group_count; number++) {

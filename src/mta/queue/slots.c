@@ -96,11 +96,10 @@ static struct error *drop_page(
 {
 	struct arena *arena = &op->arena;
 	struct slice partition = key_queue_slot(arena, shard, slot, engine->datacenter);
-	struct mutations deletes;
 	struct entry *entries;
 	size_t count;
 	TRY(entries_read(op, engine, shard, from, UINT64_MAX - 1, &entries, &count));
-	mutations_init(&deletes, arena);
+	struct mutations deletes = {.arena = arena};
 	for (size_t i = 0; i < count; i++)
 		entry_put_delete(&deletes, partition, entries[i].at);
 	if (count && engine->drops_partitions) {

@@ -102,18 +102,16 @@ static struct error *save(struct work *w, struct mutations *rows, const uint64_t
 
 static struct error *reschedule(struct work *w, uint64_t delay_ms)
 {
-	struct mutations rows;
-	mutations_init(&rows, &w->op->arena);
+	struct mutations rows = {.arena = &w->op->arena};
 	return save(w, &rows, &delay_ms);
 }
 
 static struct error *delete_mail(struct work *w, struct uuid content_id, uint32_t group_count)
 {
 	USE_DISK_RESERVE(w->op);
-	struct mutations rows;
 	if (!uuid_is_nil(content_id))
 		TRY(held_content_release(w->op, w->queue->store, (struct blob_id){content_id}));
-	mutations_init(&rows, &w->op->arena);
+	struct mutations rows = {.arena = &w->op->arena};
 	mail_put_deletes(&rows, w->queue->engine, w->job->mail, group_count);
 	return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);
 }
@@ -169,9 +167,8 @@ static struct uuid suspect_id(const struct queue_job *job)
 
 static struct error *store_crashes(struct work *w, unsigned crashes)
 {
-	struct mutations rows;
 	w->item.group.crashes = (uint8_t)crashes;
-	mutations_init(&rows, &w->op->arena);
+	struct mutations rows = {.arena = &w->op->arena};
 	item_put_group(&rows, &w->item);
 	return write_until_done(w, rows.items, rows.count);
 }
@@ -201,13 +198,12 @@ static bool may_finish(void *context)
 {
 	struct work *w = context;
 	USE_DISK_RESERVE(w->op);
-	struct mutations rows;
 	if (!owns_shard(w))
 		return false;
 	if (w->item.group.is_sending)
 		return true;
 	w->item.group.is_sending = true;
-	mutations_init(&rows, &w->op->arena);
+	struct mutations rows = {.arena = &w->op->arena};
 	/* Results that the carrier has set so far are stored later, together with their reports. */
 	struct queue_item marked = w->item;
 	marked.recipients = w->before;
@@ -417,7 +413,6 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 	struct arena *arena = &w->op->arena;
 	struct queue_recipient *changed =
 		ARENA_ARRAY(arena, struct queue_recipient, item->recipient_count);
-	struct mutations rows;
 	size_t count = 0;
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		struct queue_recipient *recipient = &item->recipients[i];
@@ -432,7 +427,7 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 			recipient_add_debts(w->queue, recipient);
 		changed[count++] = *recipient;
 	}
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	history_put_event(&rows, w->queue, item, changed, count, w->tls);
 	*ret_is_deleted = ends_at_once(w);
 	if (*ret_is_deleted) {
@@ -474,7 +469,6 @@ static struct error *hand_over(struct work *w, unsigned debt)
 static struct error *settle(struct work *w, enum queue_pending_work debt)
 {
 	struct queue_item *item = &w->item;
-	struct mutations rows;
 	if (!item_owes(item, debt))
 		return NULL;
 	if (!reserve_memory(w))
@@ -483,7 +477,7 @@ static struct error *settle(struct work *w, enum queue_pending_work debt)
 	TRY(hand_over(w, debt));
 	for (size_t i = 0; i < item->recipient_count; i++)
 		item->recipients[i].debts &= (uint8_t)~debt;
-	mutations_init(&rows, &w->op->arena);
+	struct mutations rows = {.arena = &w->op->arena};
 	item_put_group(&rows, item);
 	return write_until_done(w, rows.items, rows.count);
 }
@@ -503,7 +497,6 @@ static struct error *publish_results(struct work *w)
 static struct error *send_report(struct work *w)
 {
 	struct queue_item *item = &w->item;
-	struct mutations rows;
 	TRY(settle(w, PENDING_RULES));
 	if (!item_owes_report(item))
 		return NULL;
@@ -516,7 +509,7 @@ static struct error *send_report(struct work *w)
 	TRY(hand_over(w, 0));
 	for (size_t i = 0; i < item->recipient_count; i++)
 		item->recipients[i].owes_report = false;
-	mutations_init(&rows, &w->op->arena);
+	struct mutations rows = {.arena = &w->op->arena};
 	item_put_group(&rows, item);
 	return write_until_done(w, rows.items, rows.count);
 }
@@ -708,10 +701,9 @@ static struct error *advance(struct work *w, bool *ret_is_deleted)
 static struct error *keep_damaged(struct work *w)
 {
 	struct queue_item *item = &w->item;
-	struct mutations rows;
 	bool is_deleted = item->control.order == ORDER_DELETE;
 	outcome_track_age(w->queue, w->job->lease->shard, item, !is_deleted);
-	mutations_init(&rows, &w->op->arena);
+	struct mutations rows = {.arena = &w->op->arena};
 	if (is_deleted) {
 		item_put_group_delete(&rows, item);
 		return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);

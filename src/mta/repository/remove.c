@@ -40,11 +40,10 @@ struct error *repository_delete(
 {
 	USE_DISK_RESERVE(op);
 	struct blob_id *ids = ARENA_ARRAY(&op->arena, struct blob_id, count);
-	struct mutations rows;
 	uint64_t now_us = clock_realtime_us();
 	if (!count)
 		return NULL;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {
 		ids[i].uuid = mails[i].id;
 		mutations_delete(&rows, &repository_mail_table,

@@ -59,12 +59,11 @@ static struct error *write_mail(struct op *op, struct mail_store *store, struct 
 	struct engine *engine = mail_store_engine(store);
 	struct arena *arena = &op->arena;
 	struct buf content = buf_in(arena);
-	struct mutations rows;
 	struct blob_id id;
 	buf_reserve(&content, mail.received_by_us.len + mail.content.len);
 	buf_append(&content, mail.received_by_us);
 	buf_append(&content, mail.content);
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	TRY(held_content_put(op, store, buf_as_slice(&content), 0, &rows, &id));
 	mail.envelope.size = content.len;
 	mail.envelope.own_length = mail.received_by_us.len;
@@ -76,7 +75,7 @@ static struct error *write_mail(struct op *op, struct mail_store *store, struct 
 		row_encode_in(arena, &repository_day_row, &(struct repository_day){0}), at_us);
 	if (!engine_is_atomic(engine)) {
 		TRY(engine_write(engine, op, rows.items, rows.count, DURABLE));
-		mutations_init(&rows, arena);
+		rows = (struct mutations){.arena = arena};
 	}
 	mutations_put(&rows, &repository_mail_table, repository_partition(arena, name, id.uuid),
 		key_id_row(arena, 0, id.uuid), repository_encode(arena, &mail), at_us);

@@ -70,8 +70,8 @@ static struct error *parse_reply(
 	}
 	if (!slice_trim(text).len || (text.len == 3 && slice_parse_u32(text, &number)))
 		return parse_fail(p, node, "the reply needs a text after its codes");
-	action->text = slice_from_cstr(arena_printf(p->arena, SLICE_FMT " " SLICE_FMT " " SLICE_FMT,
-		SLICE_ARG(code), SLICE_ARG(status), SLICE_ARG(text)));
+	action->text = slice_printf(p->arena, SLICE_FMT " " SLICE_FMT " " SLICE_FMT,
+		SLICE_ARG(code), SLICE_ARG(status), SLICE_ARG(text));
 	return NULL;
 }
 
@@ -259,8 +259,8 @@ static struct error *apply_store(
 	const struct rule_result *result = run->recipient->result;
 	struct slice cause =
 		result ? printable_text(&run->op->arena, result->reply, REPLY_MAX) : run->match;
-	storing->reason = slice_from_cstr(arena_printf(&run->op->arena, "rule %s%s" SLICE_FMT,
-		run->rule->name, cause.len ? ": " : "", SLICE_ARG(cause)));
+	storing->reason = slice_printf(&run->op->arena, "rule %s%s" SLICE_FMT, run->rule->name,
+		cause.len ? ": " : "", SLICE_ARG(cause));
 	return NULL;
 }
 

@@ -154,7 +154,7 @@ static struct error *test_score(
 {
 	const struct rule_facts *facts = run->facts;
 	*ret_holds = facts->is_spam_tested && facts->spam_score > condition->real;
-	run->match = slice_from_cstr(arena_printf(&run->op->arena, "%.2f", facts->spam_score));
+	run->match = slice_printf(&run->op->arena, "%.2f", facts->spam_score);
 	return NULL;
 }
 

@@ -28,8 +28,7 @@ static struct error *lookup(
 
 static struct slice below(struct arena *arena, struct slice name, struct slice zone)
 {
-	return slice_from_cstr(
-		arena_printf(arena, SLICE_FMT "." SLICE_FMT, SLICE_ARG(name), SLICE_ARG(zone)));
+	return slice_printf(arena, SLICE_FMT "." SLICE_FMT, SLICE_ARG(name), SLICE_ARG(zone));
 }
 
 /* ---- Block lists ---- */

@@ -164,8 +164,8 @@ static struct error *with_domain(
 		return NULL;
 	TRY(operator_resolve(run->op, run->rules->options.accounts,
 		&operator, &(struct delivery_target *){NULL}, &(size_t){0}));
-	*ret_address = slice_from_cstr(arena_printf(&run->op->arena, "postmaster" SLICE_FMT,
-		SLICE_ARG(slice_from(operator, slice_find_char(operator, '@')))));
+	*ret_address = slice_printf(&run->op->arena, "postmaster" SLICE_FMT,
+		SLICE_ARG(slice_from(operator, slice_find_char(operator, '@'))));
 	return NULL;
 }
 

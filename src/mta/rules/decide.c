@@ -226,7 +226,7 @@ static struct error *run_optional_rule(
 	*end_of_copies = NULL;
 	*decision = before;
 	run->tags = tags;
-	run_tag(run, slice_from_cstr(arena_printf(&run->op->arena, "failed:%s", rule->name)));
+	run_tag(run, slice_printf(&run->op->arena, "failed:%s", rule->name));
 	record_failure(run, rule, err);
 	return NULL;
 }
@@ -240,8 +240,7 @@ static void fail(struct rule_run *run, const struct rule *rule, struct error *er
 							: "451 4.3.0";
 	*decision = (struct rule_decision){.verdict = VERDICT_DEFER,
 		.rule = rule->name,
-		.reply = slice_from_cstr(
-			arena_printf(&op->arena, "%s Temporary failure, try again later", codes)),
+		.reply = slice_printf(&op->arena, "%s Temporary failure, try again later", codes),
 		.err = op_wrap(op, err, "evaluate the rule %s", rule->name),
 		.fired = decision->fired};
 	record_failure(run, rule, err);

@@ -143,9 +143,8 @@ static struct slice prefix_subject(struct arena *arena, struct slice content, st
 	/* Readers drop the space between two encoded words, so it must be inside the first. */
 	if (needs_encoding(prefix) && slice_starts_with(raw, SLICE("=?"))) {
 		size_t column = field.len = strlen("Subject:");
-		append_encoded(&field,
-			slice_from_cstr(arena_printf(arena, SLICE_FMT " ", SLICE_ARG(prefix))),
-			&column);
+		append_encoded(
+			&field, slice_printf(arena, SLICE_FMT " ", SLICE_ARG(prefix)), &column);
 	}
 	if (raw.len)
 		buf_append(&field, field.len + slice_find_char(raw, '\n') > WORD_MAX

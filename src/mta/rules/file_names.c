@@ -64,8 +64,7 @@ static struct error *test_value(struct search *s, struct slice value)
 	TRY(charge(s, value.len));
 	TRY(test_forms(s, encoded_words_decode(arena, value)));
 	if (!encoded_parameter_split(arena, value, &charset, &bytes))
-		as_extended.value =
-			slice_from_cstr(arena_printf(arena, "''" SLICE_FMT, SLICE_ARG(value)));
+		as_extended.value = slice_printf(arena, "''" SLICE_FMT, SLICE_ARG(value));
 	TRY(test_forms(s, view_parameter(arena, &as_extended, SLICE("n"))));
 	return test_forms(s, value);
 }

@@ -24,8 +24,8 @@ static void add_host(struct arena *arena, struct slice host, struct link_domains
 	struct ip_address ip;
 	struct slice name;
 	if (ip_address_parse(host, &ip) && ip.len == 4) {
-		add(domains, slice_from_cstr(arena_printf(arena, "%u.%u.%u.%u", ip.bytes[3],
-				     ip.bytes[2], ip.bytes[1], ip.bytes[0])));
+		add(domains, slice_printf(arena, "%u.%u.%u.%u", ip.bytes[3], ip.bytes[2],
+				     ip.bytes[1], ip.bytes[0]));
 		return;
 	}
 	if (!name_to_ascii(arena, host, &name))

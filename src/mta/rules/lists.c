@@ -262,9 +262,8 @@ static struct error *attempt_change(
 	struct op *op, struct engine *engine, struct list_change *change)
 {
 	struct cas cas = {.table = &rule_list_table, .partition = change->partition};
-	struct mutations rows;
 	struct slice current;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	TRY(read_head(op, engine, change->partition, READ_SERIAL, &change->head, &cas.expected));
 	TRY(change->key.len ? plan_entry(op, engine, change, &rows)
 			    : plan_purge(op, engine, change, &rows));

@@ -45,7 +45,7 @@ static void lists_are_bounded_and_can_be_purged(void **state)
 	struct rule_lists *lists = rule_lists_new(engine);
 	const struct rule_list_item item = {.expression = SLICE("a"), .targets = DLP_CONTENT};
 	for (int i = 0; i < 250; i++) {
-		struct slice name = slice_from_cstr(arena_printf(&op.arena, "%d", i));
+		struct slice name = slice_printf(&op.arena, "%d", i);
 		assert_null(rule_list_put(
 			&op, lists, LIST_DROP, owner, name, (struct rule_list_item){0}));
 		assert_int_equal(!rule_list_put(&op, lists, LIST_DLP, owner, name, item),

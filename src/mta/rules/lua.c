@@ -183,8 +183,7 @@ static int add_node(
 		return add_scalar(arena, document, json_slice(value), freedom);
 	if (json_is_number(value))
 		return add_scalar(arena, document,
-			slice_from_cstr(arena_printf(arena, "%.15g", json_number_value(value))),
-			ONE_LINE);
+			slice_printf(arena, "%.15g", json_number_value(value)), ONE_LINE);
 	int node = json_is_array(value)
 			   ? yaml_document_add_sequence(document, NULL, YAML_ANY_SEQUENCE_STYLE)
 		   : json_is_object(value)

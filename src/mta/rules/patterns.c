@@ -53,6 +53,6 @@ bool part_is_attachment(struct message_view *view, const struct view_part *part)
 
 struct slice part_media_type(struct arena *arena, const struct mime_part *part)
 {
-	return slice_from_cstr(arena_printf(
-		arena, SLICE_FMT "/" SLICE_FMT, SLICE_ARG(part->type), SLICE_ARG(part->subtype)));
+	return slice_printf(
+		arena, SLICE_FMT "/" SLICE_FMT, SLICE_ARG(part->type), SLICE_ARG(part->subtype));
 }

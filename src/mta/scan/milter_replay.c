@@ -55,9 +55,7 @@ static void add_string(struct buf *out, struct slice text)
 static struct slice string_of(struct arena *arena, struct slice text, bool is_path)
 {
 	struct buf out = buf_in(arena);
-	add_string(&out,
-		is_path ? slice_from_cstr(arena_printf(arena, "<" SLICE_FMT ">", SLICE_ARG(text)))
-			: text);
+	add_string(&out, is_path ? slice_printf(arena, "<" SLICE_FMT ">", SLICE_ARG(text)) : text);
 	return buf_as_slice(&out);
 }
 
@@ -205,15 +203,14 @@ static struct error *send_connect(struct replay *r)
 	struct arena *arena = &r->op->arena;
 	struct slice address = r->scan->request->client_address;
 	struct slice hostname = slice_from_cstr(r->scan->hostname);
-	struct slice name = address.len ? slice_from_cstr(arena_printf(
-						  arena, "[" SLICE_FMT "]", SLICE_ARG(address)))
+	struct slice name = address.len ? slice_printf(arena, "[" SLICE_FMT "]", SLICE_ARG(address))
 					: SLICE("localhost");
 	struct buf out = buf_in(arena);
 	struct slice confirmed = r->scan->client_name;
 	add_string(&out, confirmed.len ? confirmed : name);
 	if (confirmed.len)
-		name = slice_from_cstr(arena_printf(
-			arena, SLICE_FMT " " SLICE_FMT, SLICE_ARG(confirmed), SLICE_ARG(name)));
+		name = slice_printf(
+			arena, SLICE_FMT " " SLICE_FMT, SLICE_ARG(confirmed), SLICE_ARG(name));
 	if (address.len) {
 		buf_append_char(&out, slice_find_char(address, ':') < address.len ? '6' : '4');
 		buf_u16(&out, 0);

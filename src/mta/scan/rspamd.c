@@ -38,8 +38,8 @@ const char *rspamd_problem(struct arena *arena, const struct http_request *reque
 
 static const char *path_header(struct arena *arena, const char *name, struct slice address)
 {
-	return rspamd_header(arena, name,
-		slice_from_cstr(arena_printf(arena, "<" SLICE_FMT ">", SLICE_ARG(address))));
+	return rspamd_header(
+		arena, name, slice_printf(arena, "<" SLICE_FMT ">", SLICE_ARG(address)));
 }
 
 /* Decides on mail that is too large for rspamd. A retry cannot succeed, so the mail is never

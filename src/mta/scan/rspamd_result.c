@@ -57,7 +57,7 @@ static bool is_field_name(const char *name)
 
 static struct slice spaced(struct arena *arena, const json_t *value)
 {
-	return slice_from_cstr(arena_printf(arena, " %s", json_string_value(value)));
+	return slice_printf(arena, " %s", json_string_value(value));
 }
 
 /* Removes the field with this name and `number`. 0 removes all, and a negative number counts from
@@ -162,12 +162,12 @@ static struct slice reply_of(struct scan *scan, const struct rspamd_action *acti
 	struct slice text = scan_printable(arena,
 		json_slice(json_object_get(json_object_get(result, "messages"), "smtp_message")));
 	if (action->action == SCAN_REFUSE)
-		return slice_from_cstr(arena_printf(
-			arena, "%s %s", action->code, text.len ? text.ptr : action->text));
+		return slice_printf(
+			arena, "%s %s", action->code, text.len ? text.ptr : action->text);
 	if (action->action != SCAN_QUARANTINE)
 		return SLICE_NONE;
-	return slice_from_cstr(arena_printf(arena, SCAN_SPAM_REASON "%.2f%s%s",
-		scan->verdict.spam_score, text.len ? ": " : "", text.ptr));
+	return slice_printf(arena, SCAN_SPAM_REASON "%.2f%s%s", scan->verdict.spam_score,
+		text.len ? ": " : "", text.ptr);
 }
 
 struct symbol {

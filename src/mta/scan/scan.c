@@ -133,7 +133,7 @@ static void handle_failure(struct scan *scan, struct error *err)
 			scan, SCAN_REFUSE, SLICE("550 5.7.1 The content filter is unavailable"));
 	else if (scan->filter->on_failure == FAILURE_QUARANTINE)
 		scan_decide(scan, SCAN_QUARANTINE,
-			slice_from_cstr(arena_printf(&op->arena, "not scanned by %s", detail)));
+			slice_printf(&op->arena, "not scanned by %s", detail));
 }
 
 static bool applies_to(const struct filter *filter, const struct scan_request *request)

@@ -70,8 +70,7 @@ static struct error *parse_milter(
 			"\"" SLICE_FMT "\" must be HOST:PORT, or unix: and an absolute path of up "
 			"to 107 bytes",
 			SLICE_ARG(word));
-	ret_milter->name =
-		slice_from_cstr(arena_printf(arena, "milter " SLICE_FMT, SLICE_ARG(word)));
+	ret_milter->name = slice_printf(arena, "milter " SLICE_FMT, SLICE_ARG(word));
 	while (slice_split(&entry, ' ', &word))
 		if (word.len)
 			TRY(parse_option(op, word, ret_milter));

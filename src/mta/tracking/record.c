@@ -139,10 +139,9 @@ static struct slice reply_of(struct arena *arena, const struct queue_recipient *
 	if (!reply.len || (slice_parse_u32(slice_range(reply, 0, 3), &code) && code >= 200))
 		return reply;
 	code = state->state == QUEUE_DELIVERED ? 250 : state->state == QUEUE_PENDING ? 451 : 550;
-	return slice_from_cstr(
-		arena_printf(arena, "%u %u" SLICE_FMT " " SLICE_FMT, code, code / 100,
-			SLICE_ARG(state->status.len ? slice_from(state->status, 1) : SLICE(".0.0")),
-			SLICE_ARG(reply)));
+	return slice_printf(arena, "%u %u" SLICE_FMT " " SLICE_FMT, code, code / 100,
+		SLICE_ARG(state->status.len ? slice_from(state->status, 1) : SLICE(".0.0")),
+		SLICE_ARG(reply));
 }
 
 void submission_take_state(

@@ -145,8 +145,7 @@ static void examine(struct job *job)
  * mail starts no loop. */
 static void replace_empty_sender(struct job *job)
 {
-	job->sender = slice_from_cstr(
-		arena_printf(&job->op->arena, "MAILER-DAEMON@%s", job->route->bounce_domain));
+	job->sender = slice_printf(&job->op->arena, "MAILER-DAEMON@%s", job->route->bounce_domain);
 	for (size_t i = 0; i < job->count; i++)
 		job->recipients[i].result->notify = SLICE("NEVER");
 }

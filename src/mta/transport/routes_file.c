@@ -72,8 +72,8 @@ static struct error *parse_patterns(
 		bool is_below = slice_starts_with(entry, SLICE("."));
 		struct slice domain;
 		TRY(parse_domain(op, slice_from(entry, is_below), &domain));
-		ret_patterns->items[ret_patterns->count++] = slice_from_cstr(arena_printf(
-			&op->arena, "%s" SLICE_FMT, is_below ? "." : "", SLICE_ARG(domain)));
+		ret_patterns->items[ret_patterns->count++] = slice_printf(
+			&op->arena, "%s" SLICE_FMT, is_below ? "." : "", SLICE_ARG(domain));
 	}
 	return NULL;
 }

@@ -307,8 +307,8 @@ static struct error *write_data(struct transaction *self)
 	struct slice held = SLICE("");
 	if (self->is_binary)
 		TRY(write_holding(self,
-			slice_from_cstr(arena_printf(
-				&op->arena, "BDAT %llu LAST\r\n", (unsigned long long)self->size)),
+			slice_printf(
+				&op->arena, "BDAT %llu LAST\r\n", (unsigned long long)self->size),
 			&held));
 	TRY(write_text(self, attempt->added_header, &job->header_traits, &held));
 	TRY(self->is_binary ? write_holding(self, attempt->content, &held)

@@ -137,10 +137,9 @@ struct transport_route transport_route(struct op *op, struct transport *transpor
 	if (!route)
 		return (struct transport_route){.destination = SLICE("invalid")};
 	if (route->relay_count)
-		domain = slice_from_cstr(arena_printf(&op->arena, "relay:%s", route->name));
+		domain = slice_printf(&op->arena, "relay:%s", route->name);
 	else if (domain.len && route != &transport->routes.fallback)
-		domain = slice_from_cstr(
-			arena_printf(&op->arena, SLICE_FMT " %s", SLICE_ARG(domain), route->name));
+		domain = slice_printf(&op->arena, SLICE_FMT " %s", SLICE_ARG(domain), route->name);
 	return (struct transport_route){.destination = domain.len ? domain : SLICE("invalid"),
 		.signs = route->signs,
 		.is_inbound = route->is_inbound,
@@ -217,8 +216,8 @@ static struct slice select_peer(struct walk *walk, const struct tls_policy *poli
 {
 	struct job *job = walk->job;
 	struct arena *arena = &job->op->arena;
-	job->peer = slice_from_cstr(arena_printf(arena, SLICE_FMT "[%s]:%u",
-		SLICE_ARG(walk->host->name), ip_text(arena, address), walk->host->port));
+	job->peer = slice_printf(arena, SLICE_FMT "[%s]:%u", SLICE_ARG(walk->host->name),
+		ip_text(arena, address), walk->host->port);
 	job->is_ipv6 = address->any.sa_family == AF_INET6;
 	struct buf key = buf_in(arena);
 	buf_slice(&key, job->peer);
@@ -486,9 +485,9 @@ void transport_send(struct op *op, struct transport *transport, struct transport
 	if (attempt->route.len && !named) {
 		for (size_t i = 0; i < count; i++) {
 			memcpy(attempt->recipients[i].status, "4.3.5", sizeof("4.3.5"));
-			attempt->recipients[i].reply = slice_from_cstr(arena_printf(&op->arena,
+			attempt->recipients[i].reply = slice_printf(&op->arena,
 				"The route " SLICE_FMT " is not in outbound.routes_file",
-				SLICE_ARG(attempt->route)));
+				SLICE_ARG(attempt->route));
 		}
 		return;
 	}

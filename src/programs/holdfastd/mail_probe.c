@@ -27,8 +27,8 @@ static struct error *find_recipient(
 {
 	/* Each node has its own folder, which it may empty. */
 	*ret_recipient = (struct delivery_recipient){.address = slice_from_cstr(mail_probe_address),
-		.folder = slice_from_cstr(arena_printf(
-			&op->arena, "Health check/%s", uuid_text(&op->arena, probe->node)))};
+		.folder = slice_printf(
+			&op->arena, "Health check/%s", uuid_text(&op->arena, probe->node))};
 	TRY(delivery_resolve(op, &probe->service, false, ret_recipient));
 	if (ret_recipient->target_count != 1 || ret_recipient->targets[0].kind != TARGET_ACCOUNT)
 		return op_fail(op, ERR_INVALID, "the address must lead to one local user");
@@ -63,9 +63,8 @@ static struct error *probe_once(struct op *op, const struct mail_probe *probe)
 	struct account_id account = recipient.targets[0].account;
 	struct delivery_mail mail = {.protocol = "probe",
 		.peer = "local",
-		.content = slice_from_cstr(
-			arena_printf(&op->arena, "Subject: Holdfast health check\r\n\r\n%s\r\n",
-				uuid_text(&op->arena, uuid_v7())))};
+		.content = slice_printf(&op->arena, "Subject: Holdfast health check\r\n\r\n%s\r\n",
+			uuid_text(&op->arena, uuid_v7()))};
 	delivery_prepare(&mail, 1);
 	TRY(deliver_to_account(op, &probe->service, &mail, &recipient, SLICE_NONE, &result));
 	TRY(mailbox_find(op, store, account, recipient.folder, &folder));

@@ -219,8 +219,8 @@ void sending_find_faults(struct op *op, struct sending *sending, struct buf *fin
 	op->deadline_ns = deadline_ns;
 	if (!err)
 		return;
-	struct slice finding = slice_from_cstr(arena_printf(
-		&op->arena, "the mail queue cannot be read: %s", error_chain(&op->arena, err)));
+	struct slice finding = slice_printf(
+		&op->arena, "the mail queue cannot be read: %s", error_chain(&op->arena, err));
 	buf_append(findings, slice_of(&finding, sizeof(finding)));
 }
 

@@ -20,8 +20,8 @@ struct store_needs content_keys_provided(struct op *op, const struct seal_keys *
 {
 	struct store_needs needs = {0};
 	for (size_t i = 0; i < keys->count; i++)
-		*ARENA_PUSH(&op->arena, needs.items, needs.count) = slice_from_cstr(arena_printf(
-			&op->arena, NEED_KEY "%s", seal_key_describe(&op->arena, &keys->items[i])));
+		*ARENA_PUSH(&op->arena, needs.items, needs.count) = slice_printf(
+			&op->arena, NEED_KEY "%s", seal_key_describe(&op->arena, &keys->items[i]));
 	if (!keys->count || blob_sealed_config.accept_plain)
 		*ARENA_PUSH(&op->arena, needs.items, needs.count) = SLICE(NEED_PLAIN);
 	return needs;
@@ -79,13 +79,12 @@ static struct error *create_hash_secret(
 	struct arena *arena = &op->arena;
 	struct hash_secret_head head = {0};
 	uint8_t secret[HASH_SECRET_BYTES];
-	struct mutations rows;
 	struct slice current;
 	if (stored.count)
 		TRY(row_decode(op, &hash_secret_head_row, stored.rows[0].value, &head));
 	head.revision++;
 	random_bytes(secret, sizeof(secret));
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &hash_secret_table, partition, SLICE_NONE,
 		row_encode_in(arena, &hash_secret_head_row, &head), 0);
 	mutations_put(&rows, &hash_secret_table, partition, key_kind_row(arena, 0),

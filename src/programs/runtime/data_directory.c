@@ -38,7 +38,7 @@ struct error *data_directory_write_line(
 	struct op *op, const struct data_directory *directory, const char *name, const char *line)
 {
 	const char *path = data_directory_file(&op->arena, directory, name);
-	return file_replace(op, path, slice_from_cstr(arena_printf(&op->arena, "%s\n", line)));
+	return file_replace(op, path, slice_printf(&op->arena, "%s\n", line));
 }
 
 struct error *data_directory_read_line(struct op *op, const struct data_directory *directory,

@@ -167,7 +167,7 @@ static enum answer ask_policy(struct site *s)
 
 static struct slice numbered_domain(struct site *s, unsigned number)
 {
-	return slice_from_cstr(arena_printf(&s->op->arena, "%u.example.net", number));
+	return slice_printf(&s->op->arena, "%u.example.net", number);
 }
 
 /* Which policies the cache drops is arbitrary, so each one must outlast that. */

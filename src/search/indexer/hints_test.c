@@ -79,8 +79,8 @@ static void append(struct world *w, int number)
 	struct append_result result;
 	struct append_request request = {.account = w->m.account,
 		.path = SLICE("INBOX"),
-		.content = slice_from_cstr(arena_printf(&w->m.op.arena,
-			"Subject: number%d\r\n\r\nsome text%d\r\n", number, number))};
+		.content = slice_printf(&w->m.op.arena, "Subject: number%d\r\n\r\nsome text%d\r\n",
+			number, number)};
 	assert_null(mailbox_append(&w->m.op, w->m.store, &request, &result));
 }
 

@@ -145,8 +145,8 @@ static bool is_proposed(struct world *w, const char *path, uint32_t uid, const c
 
 static struct slice mail(struct world *w, const char *subject, const char *body)
 {
-	return slice_from_cstr(arena_printf(&w->m.op.arena,
-		"From: Carol <carol@example.net>\r\nSubject: %s\r\n\r\n%s\r\n", subject, body));
+	return slice_printf(&w->m.op.arena,
+		"From: Carol <carol@example.net>\r\nSubject: %s\r\n\r\n%s\r\n", subject, body);
 }
 
 static bool stop_at_once(void *context, size_t messages)

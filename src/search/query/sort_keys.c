@@ -101,8 +101,8 @@ static struct slice display(struct arena *arena, const struct envelope_address *
 		return address->name;
 	if (!address->host.len)
 		return address->local;
-	return slice_from_cstr(arena_printf(arena, SLICE_FMT "@" SLICE_FMT,
-		SLICE_ARG(address->local), SLICE_ARG(address->host)));
+	return slice_printf(arena, SLICE_FMT "@" SLICE_FMT, SLICE_ARG(address->local),
+		SLICE_ARG(address->host));
 }
 
 static void take_texts(struct op *op, struct slice envelope, struct sort_keys *keys)

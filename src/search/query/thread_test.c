@@ -121,15 +121,14 @@ static void every_message_is_in_one_thread(void **state)
 			struct slice *references = ARENA_ARRAY(&op.arena, struct slice, 4);
 			size_t count = random_below(4);
 			for (size_t j = 0; j < count; j++)
-				references[j] = slice_from_cstr(arena_printf(
-					&op.arena, "id%d", (int)random_below(COUNT + 5)));
+				references[j] = slice_printf(
+					&op.arena, "id%d", (int)random_below(COUNT + 5));
 			messages[i] = (struct thread_message){.number = i + 1,
 				.sent_at = (int64_t)random_below(10),
 				.is_reply = random_below(2),
-				.subject = slice_from_cstr(
-					arena_printf(&op.arena, "%d", (int)random_below(COUNT))),
-				.message_id = slice_from_cstr(
-					arena_printf(&op.arena, "id%d", (int)random_below(COUNT))),
+				.subject = slice_printf(&op.arena, "%d", (int)random_below(COUNT)),
+				.message_id =
+					slice_printf(&op.arena, "id%d", (int)random_below(COUNT)),
 				.references = references,
 				.reference_count = count};
 		}
@@ -168,11 +167,10 @@ static void large_mailboxes_are_threaded(void **state)
 		for (uint32_t i = 0; i < COUNT; i++) {
 			struct slice *reference = ARENA_NEW(&op.arena, struct slice);
 			uint32_t to = shape == 0 ? i : shape == 1 ? 0 : COUNT + i;
-			*reference = slice_from_cstr(arena_printf(&op.arena, "m%u", to));
+			*reference = slice_printf(&op.arena, "m%u", to);
 			messages[i] = (struct thread_message){.number = i + 1,
 				.sent_at = i,
-				.message_id =
-					slice_from_cstr(arena_printf(&op.arena, "m%u", i + 1)),
+				.message_id = slice_printf(&op.arena, "m%u", i + 1),
 				.references = reference,
 				.reference_count = 1};
 		}

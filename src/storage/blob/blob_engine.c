@@ -83,8 +83,7 @@ static struct error *engine_blob_put(struct blob_store *store, struct op *op, st
 		add_rows(op, id, content, sha256, 0, clock_realtime_us(), staged);
 		return NULL;
 	}
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	add_rows(op, id, content, sha256, 0, clock_realtime_us(), &rows);
 	return write_rows(op, engine_of(store), &rows, DURABLE);
 }
@@ -232,10 +231,9 @@ static struct error *delete_chunks(struct op *op, struct engine *engine, struct 
 	const struct arena_mark mark = arena_mark(&op->arena);
 	for (;;) {
 		struct engine_rows found;
-		struct mutations deletes;
 		TRY(engine_scan(engine, op, &blob_table, partition, range.from, range.to,
 			CHUNKS_DELETED_AT_ONCE, false, READ_NORMAL, &found));
-		mutations_init(&deletes, &op->arena);
+		struct mutations deletes = {.arena = &op->arena};
 		for (const struct engine_row *row = found.rows; row != found.rows + found.count;
 			row++)
 			if (row->version < version)
@@ -300,9 +298,8 @@ static struct error *engine_blob_replace(
 			key_kind_row(&op->arena, BLOB_INFO), READ_NORMAL, &found, &old));
 	if (found) {
 		uint8_t digest[SHA256_SIZE];
-		struct mutations rows;
 		sha256_of(bytes, digest);
-		mutations_init(&rows, &op->arena);
+		struct mutations rows = {.arena = &op->arena};
 		add_rows(op, id, bytes, slice_of(digest, sizeof(digest)), random_u64() | 1,
 			old.version + 1, &rows);
 		const struct mutation *info = &rows.items[--rows.count];
@@ -342,9 +339,8 @@ static struct error *engine_blob_remove_many(
 	struct arena *arena = &op->arena;
 	struct engine *engine = engine_of(store);
 	uint64_t now_us = clock_realtime_us();
-	struct mutations chunks, infos;
-	mutations_init(&chunks, arena);
-	mutations_init(&infos, arena);
+	struct mutations chunks = {.arena = arena};
+	struct mutations infos = {.arena = arena};
 	for (size_t i = 0; i < count; i++) {
 		struct slice partition = key_id(arena, ids[i].uuid);
 		struct arena_mark mark = arena_mark(arena);

@@ -35,14 +35,13 @@ static void add_row(struct op *op, struct blob_id id, struct slice content, stru
 static struct error *inline_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
-	struct mutations rows;
 	if (!blob_is_inline(id))
 		return blob_put(store->below, op, id, content, sha256, staged);
 	if (staged) {
 		add_row(op, id, content, sha256, staged);
 		return NULL;
 	}
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	add_row(op, id, content, sha256, &rows);
 	return engine_write(self(store)->engine, op, rows.items, rows.count, DURABLE);
 }
@@ -120,8 +119,7 @@ static struct error *inline_remove_many(
 	uint64_t now_us = clock_realtime_us();
 	struct blob_id *others = ARENA_ARRAY(arena, struct blob_id, count + 1);
 	size_t other_count = 0;
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	for (size_t i = 0; i < count; i++) {
 		if (blob_is_inline(ids[i]))
 			mutations_delete(&rows, &message_table, key_id(arena, ids[i].uuid),

@@ -173,8 +173,7 @@ static void other_messages_are_not_listed(void **state)
 	size_t count = 0;
 	size_t inlined = 0;
 	for (size_t i = 0; i < EACH; i++) {
-		struct mutations out;
-		mutations_init(&out, &w->op.arena);
+		struct mutations out = {.arena = &w->op.arena};
 		mutations_put(&out, &message_table, key_id(&w->op.arena, uuid_v7()),
 			key_kind_row(&w->op.arena, MESSAGE_SUMMARY),
 			row_encode_in(&w->op.arena, &message_summary_row, &summary), 1);
@@ -217,7 +216,6 @@ static void damage_is_found_whatever_part_is_read(void **state)
 	struct blob_id id = put(w, SLICE("0123456789"));
 	struct engine_row row;
 	struct message_content content;
-	struct mutations out;
 	bool found;
 	struct slice partition = key_id(&w->op.arena, id.uuid);
 	struct slice key = key_kind_row(&w->op.arena, MESSAGE_CONTENT);
@@ -225,7 +223,7 @@ static void damage_is_found_whatever_part_is_read(void **state)
 		rows, &w->op, &message_table, partition, key, READ_NORMAL, &found, &row));
 	assert_null(row_decode(&w->op, &message_content_row, row.value, &content));
 	content.bytes = SLICE("0123456780");
-	mutations_init(&out, &w->op.arena);
+	struct mutations out = {.arena = &w->op.arena};
 	mutations_put(&out, &message_table, partition, key,
 		row_encode_in(&w->op.arena, &message_content_row, &content), row.version + 1);
 	assert_null(engine_write(rows, &w->op, out.items, out.count, DURABLE));

@@ -59,11 +59,10 @@ static void write_sums(struct blob_store *store, struct op *op, struct blob_id i
 	struct slice content, uint64_t version)
 {
 	struct arena *arena = &op->arena;
-	struct mutations rows;
 	if (content.len < BLOB_BLOCKS_FROM)
 		return;
 	struct message_blocks row = {.size = content.len, .sums = sums_of(op, content)};
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &message_table, key_id(arena, id.uuid),
 		key_kind_row(arena, MESSAGE_BLOCKS),
 		row_encode_in(arena, &message_blocks_row, &row), version);
@@ -208,11 +207,10 @@ static void verified_read_many(
 static struct error *finish_removal(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
-	struct mutations rows;
 	for (size_t i = 0; i < count; i++)
 		TRY(change_log_add_content(op, change_log_of(self(store)->engine), ids[i].uuid));
 
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++)
 		mutations_delete(&rows, &message_table, key_id(&op->arena, ids[i].uuid),
 			key_kind_row(&op->arena, MESSAGE_BLOCKS), clock_realtime_us());

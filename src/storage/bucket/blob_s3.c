@@ -52,8 +52,8 @@ static struct blob_s3 *self(struct blob_store *store)
 
 static struct slice key_of(struct op *op, struct blob_store *store, struct blob_id id)
 {
-	return slice_from_cstr(arena_printf(&op->arena, "%s%02x/%s", self(store)->prefix,
-		id.uuid.bytes[15], uuid_text(&op->arena, id.uuid)));
+	return slice_printf(&op->arena, "%s%02x/%s", self(store)->prefix, id.uuid.bytes[15],
+		uuid_text(&op->arena, id.uuid));
 }
 
 static bool parse_name(struct slice name, struct blob_id *ret_id)
@@ -291,8 +291,8 @@ struct error *blob_s3_open(
 /* Nothing is stored below this name, so the listing has no delete markers to walk over. */
 struct error *blob_s3_check(struct op *op, struct blob_store *store)
 {
-	return s3_check_prefix(op, self(store)->s3,
-		slice_from_cstr(arena_printf(&op->arena, "%sprobe/", self(store)->prefix)));
+	return s3_check_prefix(
+		op, self(store)->s3, slice_printf(&op->arena, "%sprobe/", self(store)->prefix));
 }
 
 struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store)

@@ -173,8 +173,8 @@ static void foreign_objects_are_no_blobs(void **state)
 	static const char *const names[] = {"00/note & <more>", "zz", "a/b/c/d"};
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		assert_null(s3_put(&w->op, w->s3,
-			slice_from_cstr(arena_printf(&w->op.arena, "%s%s", w->prefix, names[i])),
-			SLICE("x"), (struct s3_metadata){sha256}));
+			slice_printf(&w->op.arena, "%s%s", w->prefix, names[i]), SLICE("x"),
+			(struct s3_metadata){sha256}));
 	assert_null(put(w, (struct blob_id){uuid_v7()}, SLICE("mine")));
 	assert_null(blob_list(w->blobs, &w->op, SLICE_NONE, 1, &ids, &count));
 	assert_int_equal(count, 1);
@@ -197,13 +197,12 @@ static void an_upload_that_was_never_finished_is_cleaned_up(void **state)
 	struct world *w = *state;
 	struct slice upload_id;
 	size_t removed;
-	assert_null(s3_begin_upload(&w->op, w->s3,
-		slice_from_cstr(arena_printf(&w->op.arena, "%sleft", w->prefix)),
+	assert_null(s3_begin_upload(&w->op, w->s3, slice_printf(&w->op.arena, "%sleft", w->prefix),
 		(struct s3_metadata){SLICE("12345678")},
 		&upload_id)); /* not named like a blob, so another program's */
 	assert_null(s3_begin_upload(&w->op, w->s3,
-		slice_from_cstr(arena_printf(
-			&w->op.arena, "%s00/%s", w->prefix, uuid_text(&w->op.arena, uuid_v7()))),
+		slice_printf(
+			&w->op.arena, "%s00/%s", w->prefix, uuid_text(&w->op.arena, uuid_v7())),
 		(struct s3_metadata){SLICE("12345678")}, &upload_id));
 	assert_null(
 		blob_clean_up(w->blobs, &w->op, clock_realtime_us() - 3600 * US_PER_S, &removed));

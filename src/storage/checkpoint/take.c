@@ -82,8 +82,8 @@ static struct error *take_file(struct op *op, void *context, const struct file_f
 	struct taking *t = context;
 	const struct backup_file *before;
 	const char *prefix = t->source->prefix;
-	struct slice path = slice_from_cstr(
-		arena_printf(&t->own.arena, "%s%s%s", prefix, *prefix ? "/" : "", found->path));
+	struct slice path =
+		slice_printf(&t->own.arena, "%s%s%s", prefix, *prefix ? "/" : "", found->path);
 	struct backup_file file = {.path = path,
 		.size = found->size,
 		.mtime_ns = found->mtime_ns,

@@ -53,8 +53,7 @@ static struct error *send_page(struct op *op, struct engine *engine, struct slic
 	const struct engine_rows *page, size_t *ret_sent)
 {
 	uint64_t until_ns = clock_monotonic_ns() + ROUND_NS;
-	struct mutations done;
-	mutations_init(&done, &op->arena);
+	struct mutations done = {.arena = &op->arena};
 	for (size_t i = 0; i < page->count && clock_monotonic_ns() < until_ns; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err =

@@ -207,7 +207,7 @@ static struct error *negotiate(
 		round.partition = key_features(&op->arena);
 		round.now_us = clock_realtime_us();
 		round.common = uuid_is_nil(round.node) ? FEATURE_LEVEL_OLDEST : round.supported;
-		mutations_init(&round.changes, &op->arena);
+		round.changes = (struct mutations){.arena = &op->arena};
 		struct error *err = negotiate_once(
 			op, engine, attempt == 1 ? READ_NORMAL : READ_SERIAL, &round, ret_enabled);
 		if (!err || attempt == ATTEMPTS ||
@@ -250,13 +250,12 @@ struct error *features_repair(struct op *op, struct engine *engine, bool *ret_wa
 {
 	const struct slice partition = key_features(&op->arena);
 	struct engine_rows rows = {0};
-	struct mutations changes;
 	struct error *err = scan_gate(op, engine, READ_NORMAL, &rows);
 	if (err && (err->kind != ERR_CORRUPT || engine->is_shared))
 		return err;
 
 	bool is_level_lost = err != NULL;
-	mutations_init(&changes, &op->arena);
+	struct mutations changes = {.arena = &op->arena};
 	for (size_t i = 0; !err && i < rows.count; i++) {
 		const struct engine_row *row = &rows.rows[i];
 		const bool has_lost_level = is_of_kind(row, FEATURE_ENABLED) && !level_of(row);

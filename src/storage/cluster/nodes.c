@@ -42,8 +42,7 @@ struct error *node_announce(struct op *op, struct engine *engine, const struct n
 		.lacks_bus = node->lacks_bus,
 		.key = node_key(arena),
 		.has_new_key = node_has_new_key()};
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &node_table, key_shard(arena, 0, 0), key_id_row(arena, 0, node->id),
 		row_encode_in(arena, &node_row, &row), row.seen_us);
 	return engine_write(engine, op, rows.items, rows.count, RELAXED);
@@ -121,8 +120,7 @@ static struct error *announce_dated(
 	struct arena *arena = &op->arena;
 	const struct node_ended row = {.at_us = ended->at_us};
 	const struct node_unlocked unlocked = {ended->at_us, ended->client};
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &node_table, key_ended(arena, row.at_us / NODE_ENDED_PERIOD_US),
 		key_id_row(arena, ended->is_unlock ? NODE_UNLOCKED : NODE_ENDED, ended->account),
 		ended->is_unlock ? row_encode_in(arena, &node_unlocked_row, &unlocked)
@@ -210,8 +208,7 @@ struct error *node_announce_ended(
 	const struct slice value = row_encode_in(arena, &node_request_row, &row);
 	sent_version = MAX_OF(clock_realtime_us(), sent_version + 1);
 
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &node_table, key_requests(arena, false),
 		key_node_request(arena, process, row.number), value, sent_version);
 	mutations_put(&rows, &node_table, key_requests(arena, true),

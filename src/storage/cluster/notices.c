@@ -27,8 +27,7 @@ struct error *notice_claim(struct op *op, struct engine *engine, struct uuid nod
 		*ret_claim = CLAIM_THEIRS;
 		return NULL;
 	}
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &node_table, partition, buf_as_slice(&key),
 		row_encode_in(arena, &node_notice_row, &(struct node_notice){node, now_us}),
 		MAX_OF(now_us, is_found ? row.version + 1 : 0));

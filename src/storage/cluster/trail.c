@@ -82,11 +82,10 @@ struct error *trail_publish(struct op *op, struct engine *engine, struct uuid no
 {
 	struct arena *arena = &op->arena;
 	struct step_event *notes;
-	struct mutations rows;
 	uint64_t now_us = clock_realtime_us();
 	uint64_t noted = *inout_noted;
 	size_t count = steps_since(arena, &noted, &notes);
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	while (count) {
 		struct node_steps row = {.name = name};
 		uint32_t minute = minute_of(notes[0].op);

@@ -111,9 +111,8 @@ static struct error *derive_rows(struct op *op, struct commit *commit, struct ac
 static struct error *apply_newest(struct op *op, struct commit *commit, struct account_id account,
 	const struct log_row *rows, size_t count)
 {
-	struct mutations newest;
 	size_t editing;
-	mutations_init(&newest, &op->arena);
+	struct mutations newest = {.arena = &op->arena};
 	TRY(derive_rows(op, commit, account, rows + 1, &(size_t){count - 1}, &newest, &editing));
 	return engine_write(commit->engine, op, newest.items, newest.count, DURABLE);
 }
@@ -528,10 +527,7 @@ static void release_account(struct op *op, struct commit *commit, struct account
 
 static struct batch batch_in(struct arena *arena)
 {
-	struct batch batch;
-	mutations_init(&batch.log, arena);
-	mutations_init(&batch.projections, arena);
-	return batch;
+	return (struct batch){.log.arena = arena, .projections.arena = arena};
 }
 
 static void begin_turn(struct op *op, struct commit *commit, struct account_id id,

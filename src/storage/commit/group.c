@@ -268,8 +268,7 @@ static struct error *write_dirty_marker(struct group_commit *s)
 		s->marked_bucket = slice;
 		return NULL;
 	}
-	struct mutations note;
-	mutations_init(&note, &s->op->arena);
+	struct mutations note = {.arena = &s->op->arena};
 	put_dirty_marker(s, &note, shard, slice, now_us);
 	/* The marker is written in this data centre, whose sweep finishes what this node leaves,
 	 * wherever the account's home is. */
@@ -294,8 +293,8 @@ static struct error *build_cas(struct group_commit *s)
 	INVARIANT(s->plan.log_count && s->plan.state.modseq > s->expected_modseq);
 	s->epoch = head->epoch;
 	s->plan.state.orders = sites_digest(s->commit->engine->sites);
-	mutations_init(&s->account_rows, arena);
-	mutations_init(&s->plain, arena);
+	s->account_rows = (struct mutations){.arena = arena};
+	s->plain = (struct mutations){.arena = arena};
 	if (head->exists) {
 		mutex_lock(&s->account->lock);
 		s->plan.state.applied = MAX_OF(s->plan.state.applied, s->account->applied_pending);

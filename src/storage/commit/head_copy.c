@@ -50,7 +50,6 @@ struct error *head_copy_write(struct op *op, struct engine *engine, struct accou
 	struct slice partition = key_id(arena, generation.uuid);
 	struct slice root_key = key_kind_row(arena, COPY_ROOT);
 	struct copy_piece root = {.bytes = slice_range(image, 0, PIECE_BYTES)}, old;
-	struct mutations gone;
 	uint64_t old_modseq;
 	bool found;
 	struct error *err = read_piece(op, engine, partition, root_key, &found, &old, &old_modseq);
@@ -67,7 +66,7 @@ struct error *head_copy_write(struct op *op, struct engine *engine, struct accou
 			&(struct copy_piece){.bytes = slice_range(image, at, at + PIECE_BYTES)},
 			modseq));
 	TRY(write_piece(op, engine, partition, root_key, &root, modseq));
-	mutations_init(&gone, arena);
+	struct mutations gone = {.arena = arena};
 	for (uint32_t i = 0; !err && i < old.more; i++)
 		mutations_delete(&gone, &account_copy_table, partition,
 			key_copy_piece(arena, old.image, i), modseq);

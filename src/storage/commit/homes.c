@@ -196,8 +196,7 @@ struct error *homes_record_stage(struct op *op, struct engine *engine, struct ac
 struct error *homes_resend(struct op *op, struct engine *engine, struct account_id account,
 	const struct account_homes *homes)
 {
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < homes->rows.count; i++)
 		mutations_put(&rows, &account_home_table, key_id(&op->arena, account.uuid),
 			homes->rows.rows[i].key, homes->rows.rows[i].value, VERSION);

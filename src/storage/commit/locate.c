@@ -73,7 +73,6 @@ static struct error *open_successor(struct op *op, struct engine *engine, struct
 {
 	const struct epoch next = generation->last;
 	const struct epoch closed = {next.generation, next.move - 1, generation->previous_site};
-	struct mutations rows;
 	struct slice current;
 	TRY(load_epoch(op, engine, account, closed, scratch));
 	if (!scratch->exists || scratch->state.moved_to != next.site + 1)
@@ -87,7 +86,7 @@ static struct error *open_successor(struct op *op, struct engine *engine, struct
 	state.home = slice_from_cstr(epoch_home(engine, next));
 	const struct engine_rows image = head_rows(&op->arena, scratch, &state);
 	struct slice partition = key_epoch(&op->arena, account, next);
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < image.count; i++)
 		mutations_put(&rows, &account_table, partition, image.rows[i].key,
 			image.rows[i].value, 0);

@@ -11,7 +11,7 @@ void plan_begin(struct commit_plan *plan, struct op *op, struct commit *commit,
 	*plan = (struct commit_plan){
 		.op = op, .commit = commit, .account = account, .head = &account->head};
 	plan->state = account->head.state;
-	mutations_init(&plan->extras, &op->arena);
+	plan->extras = (struct mutations){.arena = &op->arena};
 }
 
 /* The last bytes of an id are random, so they serve as its hash. */

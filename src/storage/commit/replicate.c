@@ -47,8 +47,7 @@ struct error *replicate_log(struct op *op, struct commit *commit, struct commit_
 	struct account_id generation = generation_id(account->owner, head->epoch.generation);
 	uint64_t now_ns = clock_boottime_ns();
 	uint64_t lately_ns = now_ns - MIN_OF(now_ns, FALLBACK_LASTS_NS);
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	/* Earlier rows that may not have been replicated are sent too, because another data centre
 	 * cannot use a log with a gap. Rows that were trimmed meanwhile have been sent by the node
 	 * that trimmed them. */
@@ -97,9 +96,8 @@ static struct error *replicate_trimmed(
 	for (; segment <= log->state.segment; segment++) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct log_walk part;
-		struct mutations rows;
 		TRY(log_read_segment(op, commit, &log->place, segment, log->applied, last, &part));
-		mutations_init(&rows, &op->arena);
+		struct mutations rows = {.arena = &op->arena};
 		for (size_t i = 0; i < part.count; i++)
 			replicate_put_row(&rows, log->place.generation, segment, &part.rows[i]);
 		TRY(engine_write(commit->engine, op, rows.items, rows.count, DURABLE_EVERYWHERE));

@@ -492,8 +492,7 @@ static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct
 			undecided[undecided_count++] = markers[i];
 
 	bool is_absent[BATCH] = {0};
-	struct mutations moved, receipts;
-	mutations_init(&moved, arena);
+	struct mutations moved = {.arena = arena};
 	if (undecided_count && engine->is_shared && !sites_are_several(engine->sites))
 		find_absent(s, undecided, undecided_count, is_absent);
 	for (size_t i = 0; i < undecided_count; i++) {
@@ -504,7 +503,7 @@ static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct
 	}
 	TRY(engine_write(engine, s->op, moved.items, moved.count, DURABLE));
 
-	mutations_init(&receipts, arena);
+	struct mutations receipts = {.arena = arena};
 	for (size_t i = 0; i < count; i++)
 		if ((uintptr_t)hash_map_find(&s->decided, markers_key(s, id, &markers[i])) !=
 			MARKER_WAIT + 1)

@@ -141,12 +141,11 @@ struct error *map_after_commit(struct op *op, struct commit *commit, struct comm
 	struct log_row *rows;
 	size_t count;
 	bool complete;
-	struct mutations out;
 	*ret_is_lagging = false;
 	if (engine_is_atomic(commit->engine) ||
 		!wants_map(account, is_quiet, &mapped, ret_is_lagging))
 		return NULL;
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	struct error *err =
 		commit_log_cached_since(op, commit, account->id, mapped, &rows, &count, &complete);
 	/* A gap in the log is permanent, so the map must move past it. A mailbox whose map then
@@ -227,7 +226,6 @@ struct error *copy_after_commit(
 	struct op *op, struct commit *commit, struct commit_account *account)
 {
 	struct copying copying = {.account = account};
-	struct mutations copies;
 	bool is_planted_here = is_planted(BUG_TRIMMED_APPLIED) || is_planted(BUG_TRIMMED_EARLY);
 	if (engine_is_atomic(commit->engine) || is_planted_here)
 		return NULL;
@@ -235,7 +233,7 @@ struct error *copy_after_commit(
 	if (!copying.count)
 		return NULL;
 	struct account_id target = generation_id(account->owner, copying.epoch.generation);
-	mutations_init(&copies, &op->arena);
+	struct mutations copies = {.arena = &op->arena};
 	for (size_t i = 0; i < copying.count; i++)
 		replicate_put_row(&copies, target, copying.segment, &copying.rows[i]);
 	/* The write goes through the account's home, which must have the rows even if the write
@@ -262,8 +260,7 @@ static struct error *move_rows(struct op *op, struct commit *commit, struct comm
 	mutex_unlock(&plan->account->lock);
 	struct slice partition = key_epoch(arena, plan->account->owner, head->epoch);
 	struct account_id target = generation_id(plan->account->owner, head->epoch.generation);
-	struct mutations copies;
-	mutations_init(&copies, arena);
+	struct mutations copies = {.arena = arena};
 	struct mutations *out = engine_is_atomic(commit->engine) ? plain : &copies;
 	for (size_t i = 0; i < count; i++) {
 		const struct log_row *row = &head->tail[i];

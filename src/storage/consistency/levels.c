@@ -610,14 +610,13 @@ static struct error *levels_cas(
 static struct error *send_probe(struct op *op, struct levels_engine *levels,
 	enum fallback_kind kind, struct failure *ret_failure)
 {
-	struct mutations list;
 	struct slice partition = key_id(&op->arena, levels->config.node_id);
 	struct slice key = key_kind_row(&op->arena, 0);
 	uint64_t now_us = clock_realtime_us();
 	struct probe row = {.at_us = now_us};
 	bool found;
 	struct engine_row read;
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	if (kind == FALLBACK_WRITE)
 		mutations_put(&list, &probe_table, partition, key,
 			row_encode_in(&op->arena, &probe_row, &row), now_us);

@@ -202,8 +202,7 @@ static void given_answer(size_t number, enum failure_code code, uint64_t takes_m
 
 static struct error *write_rows(struct world *w, unsigned puts, unsigned deletes)
 {
-	struct mutations list;
-	mutations_init(&list, &w->op.arena);
+	struct mutations list = {.arena = &w->op.arena};
 	for (unsigned i = 0; i < puts + deletes; i++) {
 		struct slice key = key_u32_row(&w->op.arena, i);
 		if (i % 2 ? i / 2 < deletes : i / 2 >= puts)
@@ -553,8 +552,7 @@ static void a_batch_never_deletes_and_inserts_one_row(void **state)
 		{5, 5, true, true},
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-		struct mutations list;
-		mutations_init(&list, &w->op.arena);
+		struct mutations list = {.arena = &w->op.arena};
 		for (int at = 0; at < 2; at++) {
 			if ((at == 0) == cases[i].delete_first)
 				mutations_delete(&list, &mailbox_map_table, SLICE("p"), SLICE("k"),

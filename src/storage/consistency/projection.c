@@ -363,9 +363,8 @@ static struct error *is_decided(
 
 static struct error *write_repairs(struct op *op, const struct repairing *r)
 {
-	struct mutations out;
 	uint64_t version = r->bounds->version;
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	for (const struct pending *row = r->differing; row; row = row->next_differing) {
 		if (row->is_changed)
 			continue;

@@ -46,12 +46,11 @@ static struct error *put_row(struct op *op, struct engine *engine, const struct 
 {
 	struct slice partition = key_installation(&op->arena);
 	struct task_list list = {0};
-	struct mutations changes;
 	struct slice current;
 	if (was->expected.ptr)
 		TRY(row_decode(op, &task_list_row, was->expected, &list));
 	list.revision++;
-	mutations_init(&changes, &op->arena);
+	struct mutations changes = {.arena = &op->arena};
 	mutations_put(&changes, &task_table, partition, key, value, 0);
 	mutations_put(&changes, &task_table, partition, SLICE_NONE,
 		row_encode_in(&op->arena, &task_list_row, &list), 0);

@@ -99,11 +99,10 @@ static void start(struct node *node, struct engine *engine)
 static void copy_partition(struct op *op, const struct table *table, struct slice partition)
 {
 	struct engine_rows rows;
-	struct mutations all;
 	struct slice current;
 	assert_null(engine_scan(w.original, op, table, partition, SLICE_NONE, SLICE_NONE, SIZE_MAX,
 		false, READ_NORMAL, &rows));
-	mutations_init(&all, &op->arena);
+	struct mutations all = {.arena = &op->arena};
 	for (size_t i = 0; i < rows.count; i++)
 		mutations_put(&all, table, partition, rows.rows[i].key, rows.rows[i].value, 0);
 

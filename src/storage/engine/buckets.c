@@ -277,8 +277,7 @@ void bucket_put_receipt(struct mutations *out, const struct table *table, struct
 static struct error *delete_rows(
 	struct op *op, const struct paging *p, const struct engine_rows *rows)
 {
-	struct mutations out;
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	for (size_t i = 0; i < rows->count; i++)
 		mutations_delete(
 			&out, p->table, p->partition, rows->rows[i].key, rows->rows[i].version);
@@ -325,7 +324,6 @@ struct error *buckets_retire(struct op *op, struct engine *engine, const struct 
 {
 	struct marks marks;
 	struct id_list ids = {0};
-	struct mutations out;
 	uint32_t oldest[SHARDS_MAX];
 	TRY(read_marks(op, engine, list, &marks));
 	TRY(list_from_marks(op, engine, list, range, &marks, &ids));
@@ -338,7 +336,7 @@ struct error *buckets_retire(struct op *op, struct engine *engine, const struct 
 		if (!is_gone)
 			oldest[id.shard] = MIN_OF(oldest[id.shard], id.number);
 	}
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	for (uint8_t shard = 0; shard < list->shards; shard++) {
 		struct bucket_mark mark = {oldest[shard]};
 		if (has_shard(range->shards, shard) && mark.number != marks.number[shard])

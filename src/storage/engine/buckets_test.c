@@ -54,8 +54,7 @@ static void write_row(
 	struct slice partition = key_shard(arena, 1, number);
 	struct slice key =
 		key_id_row(arena, BUCKET_ENTRY, (struct uuid){{(uint8_t)(id >> 8), (uint8_t)id}});
-	struct mutations out;
-	mutations_init(&out, arena);
+	struct mutations out = {.arena = arena};
 	if (is_receipt)
 		bucket_put_receipt(&out, &dirty_table, partition, key, version);
 	else

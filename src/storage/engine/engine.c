@@ -264,11 +264,6 @@ struct error *engine_partitions(struct engine *engine, struct op *op, const stru
 			engine, op, table, after, limit, ret_partitions, ret_count));
 }
 
-void mutations_init(struct mutations *list, struct arena *arena)
-{
-	*list = (struct mutations){.arena = arena};
-}
-
 static struct mutation *add_mutation(struct mutations *list)
 {
 	return ARENA_PUSH_SIZED(list->arena, list->items, list->count, list->capacity);

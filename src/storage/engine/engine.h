@@ -69,6 +69,7 @@ struct mutation {
 	uint16_t rewrites;
 };
 
+/* A list of mutations begins as {.arena = ...}. */
 struct mutations {
 	struct mutation *items;
 	size_t count;
@@ -245,7 +246,6 @@ static inline bool engine_is_atomic(const struct engine *engine)
 }
 
 /* These build a list of mutations. Keys and values are not copied, and must outlive the list. */
-void mutations_init(struct mutations *list, struct arena *arena);
 void mutations_put(struct mutations *list, const struct table *table, struct slice partition,
 	struct slice key, struct slice value, uint64_t version);
 void mutations_delete(struct mutations *list, const struct table *table, struct slice partition,

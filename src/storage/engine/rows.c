@@ -61,8 +61,7 @@ uint64_t rows_version_above(uint64_t stored)
 struct error *rows_delete(struct engine *engine, struct op *op, const struct table *table,
 	struct slice partition, const struct engine_row *rows, size_t count)
 {
-	struct mutations deletes;
-	mutations_init(&deletes, &op->arena);
+	struct mutations deletes = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++)
 		mutations_delete(&deletes, table, partition, rows[i].key,
 			rows_version_above(rows[i].version));

@@ -183,8 +183,7 @@ static struct error *read_orders(
 static struct error *copy_orders_here(struct op *op, struct engine *engine, size_t stored)
 {
 	struct sites *sites = engine->sites;
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mutex_lock(&sites->lock);
 	for (size_t i = 0; stored < sites->order_count && i < sites->order_count; i++)
 		put_order(&rows, &sites->orders[i]);
@@ -210,9 +209,8 @@ static uint64_t next_stamp(struct sites *sites, enum site_order_kind kind, unsig
 static struct error *store_order(
 	struct op *op, struct engine *engine, const struct site_order *order)
 {
-	struct mutations rows;
 	bool needs_all = order->kind == ORDER_REJOINED || order->kind == ORDER_DRAIN;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	put_order(&rows, order);
 	ROUTE_VIA(op, NULL);
 	TRY(engine_write(

@@ -51,7 +51,7 @@ struct error *unsent_decode(struct op *op, struct slice value, struct mutations 
 {
 	struct unsent entry;
 	TRY(row_decode(op, &unsent_row, value, &entry));
-	mutations_init(ret_rows, &op->arena);
+	*ret_rows = (struct mutations){.arena = &op->arena};
 	for (struct reader reader = reader_of(entry.rows); reader.rest.len;) {
 		const struct table *table = table_by_id(reader_u8(&reader));
 		bool is_delete = reader_u8(&reader);

@@ -68,8 +68,7 @@ static struct error *rename_root(
 			mailbox_rename(op, who.store, who.account, root, NULL, *ret_name);
 		if (!err || err->kind != ERR_EXISTS || i > RENAME_TRIES)
 			return err;
-		*ret_name = slice_from_cstr(
-			arena_printf(&op->arena, SLICE_FMT " %u", SLICE_ARG(base), i));
+		*ret_name = slice_printf(&op->arena, SLICE_FMT " %u", SLICE_ARG(base), i);
 	}
 }
 
@@ -90,8 +89,8 @@ struct error *access_reveal_hidden(
 		/* Clients that show only subscribed folders must show the mail too. */
 		if (list->items[i].messages || list->items[i].is_subscribed)
 			TRY(mailbox_subscribe(op, who.store, who.account,
-				slice_from_cstr(arena_printf(&op->arena, SLICE_FMT SLICE_FMT,
-					SLICE_ARG(name), SLICE_ARG(slice_from(path, root.len)))),
+				slice_printf(&op->arena, SLICE_FMT SLICE_FMT, SLICE_ARG(name),
+					SLICE_ARG(slice_from(path, root.len))),
 				true));
 	}
 	return NULL;

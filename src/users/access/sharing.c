@@ -121,8 +121,7 @@ static struct error *resolve_group(struct op *op, struct principal who, struct a
 	bool is_listed;
 	TRY(find_group(op, who, owner, name, &group));
 	entry->account = group.id;
-	entry->name =
-		slice_from_cstr(arena_printf(&op->arena, "$" SLICE_FMT, SLICE_ARG(group.name)));
+	entry->name = slice_printf(&op->arena, "$" SLICE_FMT, SLICE_ARG(group.name));
 	if (!is_removal)
 		return group_register(op, who.accounts, &group);
 	TRY(has_entry(op, status, group.id, &is_listed));

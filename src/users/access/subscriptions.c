@@ -55,8 +55,8 @@ static struct error *add_folders_of(struct op *op, struct listing *listing, stru
 		if (is_subscribed_by_default(rights) &&
 			!is_unsubscribed(&listing->annotations, one->id))
 			*ARENA_PUSH(&op->arena, listing->names, listing->count) =
-				slice_from_cstr(arena_printf(&op->arena, SLICE_FMT SLICE_FMT,
-					SLICE_ARG(prefix), SLICE_ARG(one->path)));
+				slice_printf(&op->arena, SLICE_FMT SLICE_FMT, SLICE_ARG(prefix),
+					SLICE_ARG(one->path));
 	}
 	return NULL;
 }

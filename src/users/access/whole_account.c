@@ -49,8 +49,7 @@ static struct error *acl_name_of(struct op *op, struct principal owner, struct s
 	struct error *err = access_find_user(op, owner, *inout_name, &user);
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return err;
-	*inout_name =
-		slice_from_cstr(arena_printf(&op->arena, "$" SLICE_FMT, SLICE_ARG(*inout_name)));
+	*inout_name = slice_printf(&op->arena, "$" SLICE_FMT, SLICE_ARG(*inout_name));
 	return NULL;
 }
 

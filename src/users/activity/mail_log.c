@@ -150,8 +150,8 @@ struct slice mail_log_name_rule(struct arena *arena, const char *rule, struct sl
 {
 	if (!drop_list_owner.len)
 		return slice_from_cstr(rule);
-	return slice_from_cstr(arena_printf(arena, "%s" SLICE_FMT SLICE_FMT ")", rule,
-		SLICE_ARG(before_owner), SLICE_ARG(drop_list_owner)));
+	return slice_printf(arena, "%s" SLICE_FMT SLICE_FMT ")", rule, SLICE_ARG(before_owner),
+		SLICE_ARG(drop_list_owner));
 }
 
 bool mail_event_names_drop_list(const struct mail_event *event, struct slice *ret_owner)
@@ -216,8 +216,7 @@ static struct error *search_page(struct op *op, struct engine *engine, struct ma
 	struct arena *arena = &op->arena;
 	uint64_t hour = hour_before(search->position);
 	struct engine_rows rows;
-	struct mutations erased;
-	mutations_init(&erased, arena);
+	struct mutations erased = {.arena = arena};
 	TRY(engine_scan(engine, op, &mail_log_table, partition_of(arena, hour),
 		key_id_row(arena, 0, oldest), key_id_row(arena, 0, search->position), SCAN_PAGE,
 		true, search->is_everywhere ? READ_EVERYWHERE : READ_NORMAL, &rows));

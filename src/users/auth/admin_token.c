@@ -204,9 +204,8 @@ static bool record_use(
 
 static void write_use(struct op *op, struct admin_tokens *tokens, struct uuid id, uint64_t now_us)
 {
-	struct mutations rows;
 	struct admin_token_use use = {.used_us = now_us};
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	mutations_put(&rows, &admin_token_table, partition(&op->arena),
 		key_id_row(&op->arena, USE_ROW, id),
 		row_encode_in(&op->arena, &admin_token_use_row, &use), now_us);

@@ -46,8 +46,8 @@ static struct slice print(struct arena *arena, const struct usual_hash *usual)
 	char salt[2 * SALT_SIZE], hash[2 * HASH_SIZE];
 	sodium_bin2base64(salt, sizeof(salt), usual->salt, SALT_SIZE, BASE64);
 	sodium_bin2base64(hash, sizeof(hash), usual->hash, HASH_SIZE, BASE64);
-	return slice_from_cstr(arena_printf(
-		arena, START "%u,t=%u,p=1$%s$%s", usual->memory_kib, usual->rounds, salt, hash));
+	return slice_printf(
+		arena, START "%u,t=%u,p=1$%s$%s", usual->memory_kib, usual->rounds, salt, hash);
 }
 
 static bool take_number(struct slice *rest, const char *then, uint32_t *ret_number)

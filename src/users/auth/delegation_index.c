@@ -40,12 +40,11 @@ struct error *delegation_index_set(struct op *op, struct accounts *accounts,
 	const struct delegation value = {.created_us = clock_realtime_us()};
 	const struct slice key = key_id_row(&op->arena, 0, owner.uuid);
 	struct engine_row row;
-	struct mutations rows;
 	bool found;
 	TRY(read_row(op, accounts, owner, delegate, &found, &row));
 	if (found == is_listed)
 		return NULL;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	if (is_listed)
 		mutations_put(&rows, &delegated_to_table, ID_SLICE(delegate), key,
 			row_encode_in(&op->arena, &delegation_row, &value), value.created_us);

@@ -429,7 +429,7 @@ static struct slice with_scheme(struct op *op, struct slice given)
 									  : "CRYPT";
 	if (hash_is_foreign(given))
 		return given;
-	return slice_from_cstr(arena_printf(&op->arena, "{%s}" SLICE_FMT, name, SLICE_ARG(given)));
+	return slice_printf(&op->arena, "{%s}" SLICE_FMT, name, SLICE_ARG(given));
 }
 
 /* An export writes the hash unescaped into a colon-separated line. */

@@ -274,8 +274,8 @@ static struct error *introspect(
 		.password = form_encode(op, slice_from_cstr(secret)),
 		.headers = headers,
 		.header_count = ARRAY_SIZE(headers),
-		.body = slice_from_cstr(arena_printf(&op->arena,
-			"token_type_hint=access_token&token=%s", form_encode(op, token)))};
+		.body = slice_printf(&op->arena, "token_type_hint=access_token&token=%s",
+			form_encode(op, token))};
 	TRY(find_endpoint(op, oidc, "introspection_endpoint", oidc_config.introspection_url,
 		&oidc->introspection_url, &request.url));
 	struct error *err = send_request(op, oidc, oidc->client, &request, &answer);

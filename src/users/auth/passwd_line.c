@@ -66,9 +66,9 @@ static bool take_extra(struct op *op, struct slice field, struct passwd_line *li
 		line->is_disabled |= !slice_starts_with_nocase(value, SLICE("n"));
 	else if (name.len && ascii_is_alpha(AT(name, 0)) && !is_location(name) &&
 		 line->dropped.len < DROPPED_MAX)
-		line->dropped = slice_from_cstr(arena_printf(&op->arena, "%s%s" SLICE_FMT,
+		line->dropped = slice_printf(&op->arena, "%s%s" SLICE_FMT,
 			line->dropped.len ? line->dropped.ptr : "", line->dropped.len ? ", " : "",
-			SLICE_ARG(slice_range(name, 0, DROPPED_MAX))));
+			SLICE_ARG(slice_range(name, 0, DROPPED_MAX)));
 	return true;
 }
 
@@ -82,9 +82,8 @@ static bool next_extra(struct op *op, struct slice *rest, struct slice *ret_fiel
 	next = slice_range(next, 0, slice_find_char(next, ' '));
 	struct slice unit = slice_range(next, 0, slice_find_char(next, ':'));
 	if (!ret_field->len || !ascii_is_digit(AT(*ret_field, ret_field->len - 1)) || !unit.len ||
-		!parse_size(op,
-			slice_from_cstr(arena_printf(&op->arena, "1" SLICE_FMT, SLICE_ARG(unit))),
-			1, &bytes))
+		!parse_size(
+			op, slice_printf(&op->arena, "1" SLICE_FMT, SLICE_ARG(unit)), 1, &bytes))
 		return true;
 	ret_field->len = (size_t)(slice_end(next) - ret_field->ptr);
 	*rest = slice_from(*rest, (size_t)(slice_end(next) - rest->ptr));

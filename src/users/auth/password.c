@@ -165,7 +165,7 @@ struct error *password_adopt(
 	bool is_password;
 	*ret_record = (struct password_record){0};
 	return foreign_hash_parse(op,
-		slice_from_cstr(arena_printf(&op->arena, "{ARGON2ID}" SLICE_FMT, SLICE_ARG(text))),
+		slice_printf(&op->arena, "{ARGON2ID}" SLICE_FMT, SLICE_ARG(text)),
 		&ret_record->password, &is_password);
 }
 

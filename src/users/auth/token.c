@@ -71,8 +71,8 @@ static struct slice new_token(struct op *op, struct account_id account, struct u
 {
 	struct token_bytes bytes = {.account = account, .id = id};
 	random_bytes(bytes.random, sizeof(bytes.random));
-	return slice_from_cstr(arena_printf(&op->arena, PREFIX "%s",
-		base64url_encode(&op->arena, slice_of(&bytes, sizeof(bytes)))));
+	return slice_printf(&op->arena, PREFIX "%s",
+		base64url_encode(&op->arena, slice_of(&bytes, sizeof(bytes))));
 }
 
 static struct slice new_app_password(struct op *op)

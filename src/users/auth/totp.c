@@ -334,8 +334,8 @@ static struct error *verify_code(struct op *op, struct accounts *accounts,
 		TRY(spend_recovery_code(op, accounts, account, stored, code, &is_right));
 	else if (is_right && engine_of(accounts)->is_shared && features_allow(FEATURE_LEVEL_9))
 		TRY(claim_code(op, accounts, account,
-			slice_from_cstr(arena_printf(&op->arena, "%llu " SLICE_FMT,
-				(unsigned long long)step, SLICE_ARG(code))),
+			slice_printf(&op->arena, "%llu " SLICE_FMT, (unsigned long long)step,
+				SLICE_ARG(code)),
 			&is_right));
 	const struct totp_use use =
 		is_right ? (struct totp_use){MAX_OF(step, stored->use.step)}

@@ -84,8 +84,7 @@ static struct slice current_code(struct arena *arena)
 	assert_non_null(
 		HMAC(EVP_sha1(), "key", 3, (const uint8_t *)step.ptr, step.len, digest, NULL));
 	struct reader number = reader_of(slice_of(digest + (digest[19] & 15), 4));
-	return slice_from_cstr(
-		arena_printf(arena, "%06u", (reader_u32(&number) & INT32_MAX) % 1000000));
+	return slice_printf(arena, "%06u", (reader_u32(&number) & INT32_MAX) % 1000000);
 }
 
 /* Writing the last use back gives the second attempt the view of another node. */

@@ -165,8 +165,8 @@ struct error *address_normalise(
 		address.detail = slice_from(address.local, plus + 1);
 		address.local = slice_range(address.local, 0, plus);
 	}
-	address.text = slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
-		SLICE_ARG(address.local), SLICE_ARG(address.domain)));
+	address.text = slice_printf(&op->arena, SLICE_FMT "@" SLICE_FMT, SLICE_ARG(address.local),
+		SLICE_ARG(address.domain));
 	*ret_address = address;
 	return NULL;
 }

@@ -131,14 +131,13 @@ static struct error *remove_if_stale(struct op *op, struct accounts *accounts,
 	struct repair_report *report)
 {
 	struct listed record;
-	struct mutations gone;
 	TRY(read_record(op, accounts, kind, slice_from(row->key, 1), &record));
 	if (record.is_live || row->version + MAKING_LASTS_US > clock_realtime_us())
 		return NULL;
 	report->orphaned++;
 	/* Delete at the version that was read, so that a concurrent, newer listing of the name
 	 * wins. */
-	mutations_init(&gone, &op->arena);
+	struct mutations gone = {.arena = &op->arena};
 	mutations_delete(&gone, &directory_table, partition, row->key, row->version);
 	TRY(engine_write(accounts->engine, op, gone.items, gone.count, DURABLE));
 	report->fixed++;

@@ -30,8 +30,7 @@ static struct error *find_first_postmaster(
 	} while (part.has_more);
 	if (!oldest.name.len)
 		return op_fail(op, ERR_NOT_FOUND, "the server has no domain");
-	*ret_address = slice_from_cstr(
-		arena_printf(&op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(oldest.name)));
+	*ret_address = slice_printf(&op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(oldest.name));
 	return NULL;
 }
 

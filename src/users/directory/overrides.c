@@ -68,8 +68,7 @@ struct error *override_write(struct op *op, struct accounts *accounts, struct sl
 struct error *overrides_delete(
 	struct op *op, struct accounts *accounts, struct slice name, const struct user *user)
 {
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (int kind = 0; kind < OVERRIDE_KINDS; kind++)
 		if (version_in(user, (enum override_kind)kind))
 			mutations_delete(&rows, &user_override_table, name,

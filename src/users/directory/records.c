@@ -152,8 +152,7 @@ static struct error *write_listing(struct op *op, struct accounts *accounts,
 	struct arena *arena = &op->arena;
 	struct slice partition = key_directory(arena, kind, name);
 	struct slice key = key_text_row(arena, name);
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	if (row)
 		mutations_put(&rows, &directory_table, partition, key,
 			row_encode_in(arena, &directory_row, row), version);

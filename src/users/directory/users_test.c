@@ -108,10 +108,8 @@ static void a_user_stays_listed_wherever_a_removal_or_rename_stops(void **state)
 	struct world *w = *state;
 	struct op *op = &w->mail.op;
 	for (unsigned i = 0; i < 2 * WRITES_MAX; i++) {
-		const struct slice old_name =
-			slice_from_cstr(arena_printf(&op->arena, "old%u@example.org", i));
-		const struct slice new_name =
-			slice_from_cstr(arena_printf(&op->arena, "new%u@example.org", i));
+		const struct slice old_name = slice_printf(&op->arena, "old%u@example.org", i);
+		const struct slice new_name = slice_printf(&op->arena, "new%u@example.org", i);
 		struct account_id account;
 		assert_null(user_create(op, w->accounts, old_name, &old, &account));
 

@@ -170,8 +170,8 @@ static void take_from_original(struct arena *arena, struct mdn *mdn, struct slic
 		mdn->subject = slice_trim(buf_as_slice(&subject));
 	}
 	if (!mdn->text.ptr)
-		mdn->text = slice_from_cstr(arena_printf(
-			arena, "Your message was " SLICE_FMT ".\n", SLICE_ARG(mdn->type)));
+		mdn->text = slice_printf(
+			arena, "Your message was " SLICE_FMT ".\n", SLICE_ARG(mdn->type));
 }
 
 static void put_notification(struct buf *out, const struct mdn *mdn)

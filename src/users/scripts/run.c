@@ -29,8 +29,7 @@ static struct error *list_folders(
 	struct sieve_folder *all = ARENA_ARRAY(arena, struct sieve_folder, list.count + 1);
 	for (size_t i = 0; i < list.count; i++)
 		all[i] = (struct sieve_folder){.path = path_to_name(arena, list.items[i].path),
-			.id = slice_from_cstr(arena_printf(
-				arena, "F%s", uuid_text(arena, list.items[i].id.uuid))),
+			.id = slice_printf(arena, "F%s", uuid_text(arena, list.items[i].id.uuid)),
 			.special_use = special_use_text(arena, list.items[i].special_use)};
 	*ret_all = all;
 	*ret_count = list.count;

@@ -27,7 +27,7 @@ static struct slice record_for(struct op *op, struct slice text, struct slice so
 		return text;
 	sha256_of(source, digest);
 	sha256_hex(digest, hex);
-	return slice_from_cstr(arena_printf(&op->arena, VARIABLE "%s", hex));
+	return slice_printf(&op->arena, VARIABLE "%s", hex);
 }
 
 static void add_all(struct op *op, struct slice source, const struct slice *texts, size_t count,

@@ -17,8 +17,7 @@ struct slice sieve_store_path(struct arena *arena, const struct sieve_action *ac
 	struct slice top = slice_range(path, 0, slice_find_char(path, '/'));
 	if (!slice_equal_nocase(top, SLICE("INBOX")))
 		return path;
-	return slice_from_cstr(
-		arena_printf(arena, "INBOX" SLICE_FMT, SLICE_ARG(slice_from(path, top.len))));
+	return slice_printf(arena, "INBOX" SLICE_FMT, SLICE_ARG(slice_from(path, top.len)));
 }
 
 bool sieve_store_folder_step(

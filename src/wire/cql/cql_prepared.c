@@ -13,7 +13,7 @@ struct cql_statement *cql_statement(struct cql_cluster *cluster, const char *tex
 	 * timestamp, and so be idempotent or not. */
 	char mark[2] = {idempotent ? '1' : '0', '\0'};
 	AUTO_OP(op, "cql statement");
-	struct slice key = slice_from_cstr(arena_printf(&op.arena, "%s%s", mark, text));
+	struct slice key = slice_printf(&op.arena, "%s%s", mark, text);
 	struct cql_statement *statement = hash_map_find(&cluster->statements, key);
 	if (statement)
 		return statement;

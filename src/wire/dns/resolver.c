@@ -222,8 +222,7 @@ static struct error *explain_timeout(
 static struct error *resolve(struct unbound_resolver *self, struct op *op, struct slice name,
 	enum dns_type type, struct dns_answer *ret_answer)
 {
-	struct slice key = slice_from_cstr(
-		arena_printf(&op->arena, "%d " SLICE_FMT, (int)type, SLICE_ARG(name)));
+	struct slice key = slice_printf(&op->arena, "%d " SLICE_FMT, (int)type, SLICE_ARG(name));
 	uint64_t now = clock_monotonic_ns();
 	{
 		AUTO_LOCK(&self->lock);

@@ -102,8 +102,8 @@ static struct slice encode_reply(struct arena *arena, CURL *easy, CURLcode resul
 
 	struct buf reply = buf_in(arena);
 	buf_u16(&reply, (uint16_t)status);
-	buf_slice(&reply, slice_from_cstr(arena_printf(arena, "%s%s%s", curl_easy_strerror(result),
-				  *detail ? ": " : "", detail)));
+	buf_slice(&reply, slice_printf(arena, "%s%s%s", curl_easy_strerror(result),
+				  *detail ? ": " : "", detail));
 	buf_u32(&reply, retry_after_s > 0 ? (uint32_t)MIN_OF(retry_after_s, INT32_MAX) : 0);
 	buf_slice(&reply, slice_range(slice_from_cstr(type), 0, KIB(1)));
 	buf_slice(&reply, buf_as_slice(&download->body));

@@ -562,7 +562,7 @@ static void begin(
 	struct op *op, struct exchange *exchange, struct imap_client *client, bool is_writing)
 {
 	exchange->client = client;
-	exchange->tag = slice_from_cstr(arena_printf(&op->arena, "h%u", ++client->tag));
+	exchange->tag = slice_printf(&op->arena, "h%u", ++client->tag);
 	exchange->patience = (struct patience){.end_ns = clock_monotonic_ns() + COMMAND_MAX_NS};
 	note_byte(client, &exchange->patience);
 	client->was_refused = client->was_put_off = false;

@@ -410,8 +410,7 @@ struct error *pg_take_notification(struct op *op, struct pg_link *link, struct s
 	if (!notification)
 		notification = PQnotifies(link->native);
 	*ret_payload =
-		notification ? slice_from_cstr(arena_printf(&op->arena, "%s", notification->extra))
-			     : SLICE_NONE;
+		notification ? slice_printf(&op->arena, "%s", notification->extra) : SLICE_NONE;
 	PQfreemem(notification);
 	return NULL;
 }

@@ -45,7 +45,7 @@ static struct error *send_parts(
 		uint8_t *digest = arena_alloc(arena, SHA256_SIZE);
 		struct slice body = slice_range(content, i * part_bytes, (i + 1) * part_bytes);
 		const struct s3_parameter place[] = {
-			{"partNumber", slice_from_cstr(arena_printf(arena, "%zu", i + 1))},
+			{"partNumber", slice_printf(arena, "%zu", i + 1)},
 			{"uploadId", parts->upload_id}};
 		sha256_of(body, digest);
 		parts->requests[i] = (struct s3_request){.method = S3_PUT,

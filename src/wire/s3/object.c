@@ -394,8 +394,8 @@ static struct error *list_page(struct op *op, struct s3 *s3, struct slice prefix
 	if (token.len)
 		parameters[count++] = (struct s3_parameter){"continuation-token", token};
 	parameters[count++] = (struct s3_parameter){"list-type", SLICE("2")};
-	parameters[count++] = (struct s3_parameter){
-		"max-keys", slice_from_cstr(arena_printf(&op->arena, "%zu", limit))};
+	parameters[count++] =
+		(struct s3_parameter){"max-keys", slice_printf(&op->arena, "%zu", limit)};
 	parameters[count++] = (struct s3_parameter){"prefix", prefix};
 	if (after.len && !token.len)
 		parameters[count++] = (struct s3_parameter){"start-after", after};

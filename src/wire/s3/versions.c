@@ -133,10 +133,10 @@ struct error *s3_extend_retention(
 	TRY(read_retention(op, s3, key, &present_us));
 	if (present_us / US_PER_S >= (uint64_t)until)
 		return NULL;
-	const struct slice body = slice_from_cstr(arena_printf(&op->arena,
+	const struct slice body = slice_printf(&op->arena,
 		"<Retention xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">"
 		"<Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>",
-		retention.is_compliance ? "COMPLIANCE" : "GOVERNANCE", date));
+		retention.is_compliance ? "COMPLIANCE" : "GOVERNANCE", date);
 	const char *md5 = s3_md5_header(op, body);
 	sha256_of(body, digest);
 	struct s3_request request = {.method = S3_PUT,

@@ -63,8 +63,7 @@ static struct error *find_mailbox(struct op *op, struct imap_session *session,
 static bool parse_section(struct op *op, struct slice text, struct section *ret_section)
 {
 	struct imap_args args = {0};
-	args.line = args.rest =
-		slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "]", SLICE_ARG(text)));
+	args.line = args.rest = slice_printf(&op->arena, SLICE_FMT "]", SLICE_ARG(text));
 	return !imap_section(op, &args, ret_section) && imap_at_end(&args);
 }
 

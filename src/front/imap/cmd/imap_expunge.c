@@ -44,7 +44,7 @@ IMAP_HANDLER(imap_expunge)
 	TRY(access_expunge(op, imap_principal(session), &session->selected,
 		args->is_uid ? &uids : NULL, true, &result));
 	if (imap_sync_done(op, session) && session->has_condstore && result.modseq)
-		args->ok_code = slice_from_cstr(arena_printf(&op->arena, "HIGHESTMODSEQ %llu",
-			(unsigned long long)imap_view_modseq(session->view)));
+		args->ok_code = slice_printf(&op->arena, "HIGHESTMODSEQ %llu",
+			(unsigned long long)imap_view_modseq(session->view));
 	return NULL;
 }

@@ -58,6 +58,6 @@ struct error *imap_extension(struct op *op, struct imap_session *session, struct
 		buf_append(session->out, SLICE("\r\n"));
 	}
 	json_decref(result);
-	args->ok_text = slice_from_cstr(arena_printf(&op->arena, "%s completed", name));
+	args->ok_text = slice_printf(&op->arena, "%s completed", name);
 	return NULL;
 }

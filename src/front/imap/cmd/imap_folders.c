@@ -61,8 +61,7 @@ IMAP_HANDLER(imap_create)
 	if (use_is_denied)
 		args->no_code = SLICE("USEATTR");
 	TRY(err);
-	args->ok_code = slice_from_cstr(
-		arena_printf(&op->arena, "MAILBOXID (F%s)", uuid_text(&op->arena, id.uuid)));
+	args->ok_code = slice_printf(&op->arena, "MAILBOXID (F%s)", uuid_text(&op->arena, id.uuid));
 	return NULL;
 }
 

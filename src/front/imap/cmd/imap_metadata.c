@@ -164,8 +164,8 @@ IMAP_HANDLER(imap_getmetadata)
 	write_requested(op, &response, &entries);
 	end_response(&response);
 	if (response.longest)
-		args->ok_code = slice_from_cstr(arena_printf(&op->arena,
-			"METADATA LONGENTRIES %llu", (unsigned long long)response.longest));
+		args->ok_code = slice_printf(&op->arena, "METADATA LONGENTRIES %llu",
+			(unsigned long long)response.longest);
 	return NULL;
 }
 
@@ -211,8 +211,8 @@ static struct error *name_fault(
 	if (change->fault == METADATA_TOO_MANY)
 		args->no_code = SLICE("METADATA TOOMANY");
 	if (change->fault == METADATA_TOO_LARGE)
-		args->no_code = slice_from_cstr(arena_printf(&op->arena, "METADATA MAXSIZE %llu",
-			(unsigned long long)metadata_limits.value_bytes));
+		args->no_code = slice_printf(&op->arena, "METADATA MAXSIZE %llu",
+			(unsigned long long)metadata_limits.value_bytes);
 	return NULL;
 }
 

@@ -98,8 +98,7 @@ struct error *upload_add(struct op *op, struct mail_store *store, struct account
 		.until_us =
 			clock_realtime_us() + 1000 * MIN_OF(lifetime_ms, mail_settings.grace_ms),
 		.sha256 = held_content_checksum(&op->arena, content)};
-	struct mutations unused_hold;
-	mutations_init(&unused_hold, &op->arena);
+	struct mutations unused_hold = {.arena = &op->arena};
 	TRY(make_room(op, store, user, content.len));
 	TRY(held_content_put(op, store, content, upload.until_us, &unused_hold, ret_id));
 	TRY(held_content_release(op, store, *ret_id));

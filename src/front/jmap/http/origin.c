@@ -16,8 +16,8 @@ static struct slice addressed_origin(struct exchange *exchange)
 	struct slice host = slice_trim(http_header(exchange->connection, "Host"));
 	if (!host.ptr)
 		host = slice_from_cstr(net_server_name());
-	return slice_from_cstr(arena_printf(&exchange->arena, "%s://" SLICE_FMT,
-		exchange->is_tls ? "https" : "http", SLICE_ARG(host)));
+	return slice_printf(&exchange->arena, "%s://" SLICE_FMT,
+		exchange->is_tls ? "https" : "http", SLICE_ARG(host));
 }
 
 static void allow_page(struct exchange *exchange, struct slice origin)

@@ -185,7 +185,7 @@ static struct error *store_metadata(struct edit *e, const struct jmap_mailbox *m
 {
 	struct op *op = e->call->op;
 	const struct metadata_entry entry = {.name = SLICE(JMAP_SORT_ORDER_ENTRY),
-		.value = slice_from_cstr(arena_printf(&op->arena, "%u", e->sort_order)),
+		.value = slice_printf(&op->arena, "%u", e->sort_order),
 		.is_absent = !e->sort_order};
 	struct metadata_change change = {.entries = &entry,
 		.count = is_changed(e, "sortOrder") &&

@@ -35,8 +35,8 @@ static struct slice type_of(struct arena *arena, struct slice message, const str
 		mime_read_fields(arena, mime_header(mime, message), false, &declared);
 	if (slice_equal_nocase(declared.type, SLICE("message")))
 		mime = &declared;
-	return ascii_lower_copy(arena, slice_from_cstr(arena_printf(arena, SLICE_FMT "/" SLICE_FMT,
-					       SLICE_ARG(mime->type), SLICE_ARG(mime->subtype))));
+	return ascii_lower_copy(arena, slice_printf(arena, SLICE_FMT "/" SLICE_FMT,
+					       SLICE_ARG(mime->type), SLICE_ARG(mime->subtype)));
 }
 
 static void add(struct part_list *list, const struct body_part *part)

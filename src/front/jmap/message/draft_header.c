@@ -135,8 +135,8 @@ static bool write_bracketed(
 		struct slice item = json_slice(json_array_get(value, i));
 		if (!draft_is_word(item))
 			return false;
-		words[i] = slice_from_cstr(arena_printf(
-			out->arena, "<%s>%s", item.ptr, i + 1 < count ? separator : ""));
+		words[i] = slice_printf(
+			out->arena, "<%s>%s", item.ptr, i + 1 < count ? separator : "");
 	}
 	if (count)
 		compose_words(out, field, words, count);

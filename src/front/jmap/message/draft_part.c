@@ -66,8 +66,8 @@ static struct error *write_language(
 	for (size_t i = 0; is_valid && i < count; i++) {
 		struct slice tag = json_slice(json_array_get(tags, i));
 		is_valid = draft_is_language(tag);
-		words[i] = slice_from_cstr(arena_printf(draft->out->arena, SLICE_FMT "%s",
-			SLICE_ARG(tag), i + 1 < count ? "," : ""));
+		words[i] = slice_printf(draft->out->arena, SLICE_FMT "%s", SLICE_ARG(tag),
+			i + 1 < count ? "," : "");
 	}
 	if (!is_valid)
 		return refuse(draft, header, "language", "must be an array of language tags");

@@ -25,8 +25,7 @@ static void add_word(struct words *words, const char *word)
 {
 	if (words->count) {
 		struct slice *last = &words->items[words->count - 1];
-		*last = slice_from_cstr(
-			arena_printf(words->arena, SLICE_FMT ";", SLICE_ARG(*last)));
+		*last = slice_printf(words->arena, SLICE_FMT ";", SLICE_ARG(*last));
 	}
 	words->items[words->count++] = slice_from_cstr(word);
 }

@@ -92,10 +92,9 @@ static uint64_t delete_version(uint64_t version)
 struct error *subscription_delete(
 	struct op *op, struct engine *engine, const struct subscription *subscription)
 {
-	struct mutations deletes;
 	uint64_t version =
 		delete_version(MAX_OF(subscription->version, subscription->sent_version));
-	mutations_init(&deletes, &op->arena);
+	struct mutations deletes = {.arena = &op->arena};
 	for (int kind = PUSH_SUBSCRIPTION; kind <= PUSH_SENT; kind++)
 		mutations_delete(&deletes, &push_subscription_table, ID_SLICE(subscription->user),
 			key_id_row(&op->arena, (uint8_t)kind, subscription->id), version);

@@ -121,8 +121,8 @@ static struct error *read_name(struct jmap_call *call, const json_t *object, str
 	struct slice given;
 	TRY(jmap_property_text(call, object, "name", &given));
 	*ret_name = given.ptr ? given
-			      : slice_from_cstr(arena_printf(&call->op->arena, "script-%s",
-					uuid_text(&call->op->arena, id)));
+			      : slice_printf(&call->op->arena, "script-%s",
+					uuid_text(&call->op->arena, id));
 	const struct error *err = script_name_normalise(call->op, *ret_name, ret_name);
 	if (err)
 		return jmap_fail_property(call, "name", "%s", err->message);

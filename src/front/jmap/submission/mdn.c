@@ -125,8 +125,8 @@ static struct error *settle_final_recipient(
 			"finalRecipient must be your own address or one of your aliases");
 	for (size_t i = 0; i < address.len; i++)
 		is_ascii &= (unsigned char)AT(address, i) < 0x80;
-	mdn->final_recipient = slice_from_cstr(arena_printf(&call->op->arena, "%s; " SLICE_FMT,
-		is_ascii ? "rfc822" : "utf-8", SLICE_ARG(address)));
+	mdn->final_recipient = slice_printf(&call->op->arena, "%s; " SLICE_FMT,
+		is_ascii ? "rfc822" : "utf-8", SLICE_ARG(address));
 	return NULL;
 }
 

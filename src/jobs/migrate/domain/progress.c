@@ -45,8 +45,7 @@ struct error *user_progress_begin(struct op *op, struct engine *engine, struct u
 {
 	for (size_t at = 0; at < count; at += ROWS_AT_ONCE) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		struct mutations list;
-		mutations_init(&list, &op->arena);
+		struct mutations list = {.arena = &op->arena};
 		for (size_t i = at; i < MIN_OF(at + ROWS_AT_ONCE, count); i++) {
 			uint64_t version;
 			TRY(next_version(op, engine, users[i].account, &version));
@@ -84,7 +83,7 @@ struct error *user_progress_put(struct op *op, struct engine *engine, struct acc
 	uint64_t version;
 	TRY(next_version(op, engine, account, &version));
 	for (size_t at = 0; at < count; at += ROWS_AT_ONCE) {
-		mutations_init(&list, &op->arena);
+		list = (struct mutations){.arena = &op->arena};
 		for (size_t i = at; i < MIN_OF(at + ROWS_AT_ONCE, count); i++) {
 			const struct import_finding *one = &findings[i];
 			const struct import_progress_finding row = {(uint8_t)one->what, one->folder,
@@ -100,7 +99,7 @@ struct error *user_progress_put(struct op *op, struct engine *engine, struct acc
 	for (size_t i = 0; i < IMPORT_COUNTS; i++)
 		buf_varint(&counts, progress->counts[i]);
 	progress->row.counts = buf_as_slice(&counts);
-	mutations_init(&list, &op->arena);
+	list = (struct mutations){.arena = &op->arena};
 	add_row(op, &list, account, state_key(), &import_progress_row, &progress->row, version);
 	return engine_write(engine, op, list.items, list.count, DURABLE);
 }

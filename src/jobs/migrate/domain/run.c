@@ -261,10 +261,10 @@ void domain_import_tell(struct op *op, const struct domain_import *import,
 	void (*tell)(void *context, struct slice line), void *context)
 {
 	if (import->user_count < import->plan.user_count)
-		tell(context, slice_from_cstr(arena_printf(&op->arena,
+		tell(context, slice_printf(&op->arena,
 				      "users who were removed meanwhile, or are part of another "
 				      "import: %zu",
-				      import->plan.user_count - import->user_count)));
+				      import->plan.user_count - import->user_count));
 	for (const struct domain_user *one = import->users;
 		one < import->users + import->user_count; one++) {
 		const uint64_t *counts = one->summary.counts;
@@ -276,8 +276,8 @@ void domain_import_tell(struct op *op, const struct domain_import *import,
 					  ? "there are differences; see holdfastctl import report"
 					  : NULL;
 		if (why)
-			tell(context, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ": %s",
+			tell(context, slice_printf(&op->arena, SLICE_FMT ": %s",
 					      SLICE_ARG(one->who.address),
-					      one->fault ? one->fault : why)));
+					      one->fault ? one->fault : why));
 	}
 }

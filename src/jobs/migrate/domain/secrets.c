@@ -27,8 +27,7 @@ struct error *import_secret_write(
 	const char *path = path_of(op, directory, run);
 	if (row_cipher_is_on()) {
 		TRY(blob_reencrypt_value(op, (struct blob_id){run}, secret, &secret));
-		secret = slice_from_cstr(
-			arena_printf(&op->arena, ENCRYPTED "%s", hex_format(&op->arena, secret)));
+		secret = slice_printf(&op->arena, ENCRYPTED "%s", hex_format(&op->arena, secret));
 	}
 	struct error *err = file_write(op, path, O_CREAT | O_EXCL, secret);
 	if (err && errno == ENOENT)

@@ -257,8 +257,7 @@ static struct error *path_of(
 	} else {
 		/* mbsync writes "..Work" for INBOX/Work. */
 		if (!parent && slice_starts_with(name, SLICE("..")))
-			name = slice_from_cstr(
-				arena_printf(&op->arena, ".INBOX%s", entry->name + 1));
+			name = slice_printf(&op->arena, ".INBOX%s", entry->name + 1);
 		if (!folder_name_decode(
 			    &op->arena, slice_from(name, is_dotted), is_dotted && !parent, &path))
 			return op_fail(op, ERR_INVALID,

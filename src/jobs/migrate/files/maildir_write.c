@@ -105,8 +105,8 @@ struct error *maildir_writer_open(
 		hash_map_put(&writer->present,
 			maildir_name_parse(slice_from_cstr(files.items[i].name)).unique, writer);
 	if (is_shortened)
-		TRY(write_side_file(op, writer, FOLDER_NAME_FILE,
-			slice_from_cstr(arena_printf(&op->arena, "%s\n", mailbox))));
+		TRY(write_side_file(
+			op, writer, FOLDER_NAME_FILE, slice_printf(&op->arena, "%s\n", mailbox)));
 	return maildir_keywords_read(op, writer->directory, &writer->keywords);
 }
 

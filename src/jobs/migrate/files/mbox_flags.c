@@ -97,7 +97,7 @@ static void add_mozilla(struct arena *arena, struct buf *flags, struct slice con
 			flag_list_add(flags, mozilla_bits[i].name);
 	unsigned label = bits >> MOZILLA_LABEL_SHIFT & 7;
 	if (label)
-		flag_list_add(flags, slice_from_cstr(arena_printf(arena, "$label%u", label)));
+		flag_list_add(flags, slice_printf(arena, "$label%u", label));
 	if (header_find(content, SLICE("X-Mozilla-Keys"), &field))
 		add_labels(arena, flags, field.value, ' ');
 }

@@ -41,7 +41,7 @@ static struct slice name_of(struct op *op, struct mbox *mbox, struct slice conte
 	struct slice key = slice_of(digest, sizeof(digest));
 	uintptr_t number = (uintptr_t)hash_map_find(&mbox->copies, key) + 1;
 	hash_map_put(&mbox->copies, key, (void *)number);
-	return slice_from_cstr(arena_printf(&op->arena, "%lu", (unsigned long)number));
+	return slice_printf(&op->arena, "%lu", (unsigned long)number);
 }
 
 static struct error *read_message(

@@ -301,9 +301,9 @@ static void report_extra_messages(struct op *op, const struct mailbox_work *work
 		more += !uid_set_contains(&paired, there[i]);
 	if (more)
 		report->tell(report->context,
-			slice_from_cstr(arena_printf(&op->arena,
+			slice_printf(&op->arena,
 				SLICE_FMT ": remote messages that do not exist locally: %zu",
-				SLICE_ARG(work->from->name), more)));
+				SLICE_ARG(work->from->name), more));
 }
 
 struct error *export_begin(struct op *op, struct importing *importing, uint32_t after,
@@ -397,11 +397,11 @@ static struct slice flags_of(struct op *op, struct importing *importing,
 		} else if (!keyword_set_has(&work->left_behind, i)) {
 			keyword_set_add(&work->left_behind, i);
 			report->tell(report->context,
-				slice_from_cstr(arena_printf(&op->arena,
+				slice_printf(&op->arena,
 					SLICE_FMT ": " SLICE_FMT
 						  " does not keep the keyword " SLICE_FMT,
 					SLICE_ARG(work->from->name),
-					SLICE_ARG(importing->request.host), SLICE_ARG(name))));
+					SLICE_ARG(importing->request.host), SLICE_ARG(name)));
 		}
 	}
 	export_item->record.message.flags = buf_as_slice(&all);

@@ -50,11 +50,10 @@ static struct slice without_master(struct slice login)
 static struct slice qualified(const struct naming *n, struct slice name)
 {
 	name = without_master(name);
-	return lower_ascii(
-		n->op, domain_part(name).len
-			       ? name
-			       : slice_from_cstr(arena_printf(&n->op->arena, SLICE_FMT SLICE_FMT,
-					 SLICE_ARG(name), SLICE_ARG(n->domain))));
+	return lower_ascii(n->op, domain_part(name).len
+					  ? name
+					  : slice_printf(&n->op->arena, SLICE_FMT SLICE_FMT,
+						    SLICE_ARG(name), SLICE_ARG(n->domain)));
 }
 
 static struct error *in_doubt(struct op *op, const char *why)

@@ -480,8 +480,8 @@ static void direct_to_archive(struct importing *importing, struct source_mailbox
 {
 	const struct slice into = importing->request.into;
 	view->special_use = SPECIAL_ARCHIVE;
-	view->path = slice_from_cstr(arena_printf(&importing->source.arena, SLICE_FMT "%sArchive",
-		SLICE_ARG(into.len ? into : SLICE("")), into.len ? "/" : ""));
+	view->path = slice_printf(&importing->source.arena, SLICE_FMT "%sArchive",
+		SLICE_ARG(into.len ? into : SLICE("")), into.len ? "/" : "");
 }
 
 /* Opens the mailbox, and accounts for those of its messages that the batches will not see. If its

@@ -110,8 +110,8 @@ void source_name(struct arena *arena, const struct import_request *request,
 	if (request->into.len && is_inbox)
 		mailbox->path = request->into;
 	else if (request->into.len)
-		mailbox->path = slice_from_cstr(arena_printf(arena, SLICE_FMT "/" SLICE_FMT,
-			SLICE_ARG(request->into), SLICE_ARG(mailbox->path)));
+		mailbox->path = slice_printf(arena, SLICE_FMT "/" SLICE_FMT,
+			SLICE_ARG(request->into), SLICE_ARG(mailbox->path));
 	mailbox->path = path_unreserved(arena, mailbox->path);
 	if (mailbox->path.len > MAILBOX_PATH_MAX)
 		mailbox->fault = "its name is too long";
@@ -150,8 +150,8 @@ void source_settle_paths(
 		if (!needs_path(one) || hash_map_find(&owners, wanted) == one)
 			continue;
 		for (unsigned n = 2; hash_map_find(&owners, one->path); n++)
-			one->path = slice_from_cstr(
-				arena_printf(&op->arena, SLICE_FMT " (%u)", SLICE_ARG(wanted), n));
+			one->path =
+				slice_printf(&op->arena, SLICE_FMT " (%u)", SLICE_ARG(wanted), n);
 		hash_map_put(&owners, one->path, one);
 		check_path_of(op, arena, one);
 	}

@@ -56,8 +56,7 @@ struct error *record_put_source(struct op *op, struct mail_store *store, struct 
 		row.rights = before.rights;
 	}
 
-	struct mutations list;
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	mutations_put(&list, &imported_table, key_imported(&op->arena, account, (struct uuid){0}),
 		key_id_row(&op->arena, IMPORTED_SOURCE, id),
 		row_encode_in(&op->arena, &imported_source_row, &row), clock_realtime_us());
@@ -94,9 +93,8 @@ struct error *record_find(struct op *op, struct mail_store *store, struct accoun
 struct error *record_put(struct op *op, struct mail_store *store, struct account_id account,
 	struct uuid id, const struct record *records, size_t count)
 {
-	struct mutations list;
 	struct slice partition = key_imported(&op->arena, account, id);
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++)
 		mutations_put(&list, &imported_table, partition,
 			key_imported_message(
@@ -109,8 +107,7 @@ struct error *record_put(struct op *op, struct mail_store *store, struct account
 struct error *record_remove(struct op *op, struct mail_store *store, struct account_id account,
 	struct uuid id, const struct record *record)
 {
-	struct mutations list;
-	mutations_init(&list, &op->arena);
+	struct mutations list = {.arena = &op->arena};
 	mutations_delete(&list, &imported_table, key_imported(&op->arena, account, id),
 		key_imported_message(&op->arena, record->source_uidvalidity, record->source_uid),
 		clock_realtime_us());

@@ -132,8 +132,8 @@ static struct source_mailbox describe(
 
 	/* Views sort last, so that they can supply what the other folders turn out to lack. */
 	if (mailbox.view && !request->keeps_uids)
-		mailbox.key = slice_from_cstr(arena_printf(
-			arena, "\xff%d" SLICE_FMT, (int)mailbox.view, SLICE_ARG(mailbox.raw)));
+		mailbox.key = slice_printf(
+			arena, "\xff%d" SLICE_FMT, (int)mailbox.view, SLICE_ARG(mailbox.raw));
 	return mailbox;
 }
 
@@ -402,8 +402,7 @@ struct error *source_reselect(struct op *op, struct source *source, const struct
 
 static struct slice about(struct op *op, const char *command, const struct source_mailbox *mailbox)
 {
-	return slice_from_cstr(
-		arena_printf(&op->arena, "%s %s", command, remote_quote(&op->arena, mailbox->raw)));
+	return slice_printf(&op->arena, "%s %s", command, remote_quote(&op->arena, mailbox->raw));
 }
 
 struct opening {
@@ -712,8 +711,8 @@ struct error *source_read_flags(struct op *op, struct source *source, const uint
 	arena_init(&flags.reading.scratch);
 	for (size_t at = 0; at < count && !err; at += most)
 		err = imap_client_command(op, source->client,
-			slice_from_cstr(arena_printf(&op->arena, "UID FETCH %u:%u (UID FLAGS)",
-				uids[at], uids[MIN_OF(at + most, count) - 1])),
+			slice_printf(&op->arena, "UID FETCH %u:%u (UID FLAGS)", uids[at],
+				uids[MIN_OF(at + most, count) - 1]),
 			note_flags, &flags);
 	arena_done(&flags.reading.scratch);
 	return err;

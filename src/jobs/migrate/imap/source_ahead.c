@@ -133,8 +133,8 @@ struct error *source_count_messages(struct op *op, struct source *source, uint64
 	for (size_t i = 0; i < source->count; i++) {
 		const struct source_mailbox *one = &source->mailboxes[i];
 		if (one->is_selectable && (one->is_chosen || one->holds_no_mail) && !one->fault)
-			commands[count++] = slice_from_cstr(arena_printf(&op->arena,
-				"STATUS %s (MESSAGES)", remote_quote(&op->arena, one->raw)));
+			commands[count++] = slice_printf(&op->arena, "STATUS %s (MESSAGES)",
+				remote_quote(&op->arena, one->raw));
 		if (count == WINDOW || (count && i + 1 == source->count)) {
 			TRY(imap_client_pipeline(op, source->client, commands, count, add_status,
 				ret_count, are_ok));

@@ -78,8 +78,7 @@ static struct error *find_outage(
 		if (!others[i] || is_among_unavailable(some, others[i]))
 			continue;
 		struct error *err = imap_client_command(op, source->client,
-			slice_from_cstr(arena_printf(
-				&op->arena, "UID FETCH %u (UID BODY.PEEK[]<0.1>)", others[i])),
+			slice_printf(&op->arena, "UID FETCH %u (UID BODY.PEEK[]<0.1>)", others[i]),
 			NULL, NULL);
 		*ret_is_outage = err != NULL;
 		TRY(recover(op, source, err));

@@ -124,8 +124,7 @@ struct error *source_has_lost(struct op *op, struct source *source, uint32_t uid
 {
 	struct found_uids found = {.source = source};
 	struct error *err = imap_client_command(op, source->client,
-		slice_from_cstr(arena_printf(&op->arena, "UID SEARCH UID %u", uid)), note_found,
-		&found);
+		slice_printf(&op->arena, "UID SEARCH UID %u", uid), note_found, &found);
 	*ret_has = !err && !found.count;
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }

@@ -42,18 +42,16 @@ static struct error *find_in_colleagues(
 		buf_printf(&name, "%s" SLICE_FMT, name.len ? "." : "", SLICE_ARG(level));
 		bool has_domain = slice_find_char(buf_as_slice(&name), '@') < name.len;
 		TRY(residence_get(op, mover->config.accounts,
-			slice_from_cstr(arena_printf(&op->arena, SLICE_FMT SLICE_FMT,
+			slice_printf(&op->arena, SLICE_FMT SLICE_FMT,
 				SLICE_ARG(buf_as_slice(&name)),
-				SLICE_ARG(has_domain
-						  ? SLICE("")
-						  : slice_from(own, slice_find_char(own, '@'))))),
+				SLICE_ARG(has_domain ? SLICE("")
+						     : slice_from(own, slice_find_char(own, '@')))),
 			&owner));
 		/* Of "ann" and "ann.lee", the longer name is meant. */
 		if (owner.has_user)
-			*ret_path = slice_from_cstr(
-				arena_printf(&op->arena, "%s/" SLICE_FMT "/" SLICE_FMT,
-					sharing_config.other_users_root, SLICE_ARG(owner.address),
-					SLICE_ARG(below.len ? below : SLICE("INBOX"))));
+			*ret_path = slice_printf(&op->arena, "%s/" SLICE_FMT "/" SLICE_FMT,
+				sharing_config.other_users_root, SLICE_ARG(owner.address),
+				SLICE_ARG(below.len ? below : SLICE("INBOX")));
 	}
 	return NULL;
 }
@@ -65,8 +63,8 @@ struct error *find_foreign_path(struct op *op, const struct mover *mover,
 	if (from->space == SPACE_OTHER_USERS && sharing_config.other_users_root)
 		return find_in_colleagues(op, mover, from->below, ret_path);
 	if (from->space == SPACE_SHARED && sharing_config.shared_root && from->below.len)
-		*ret_path = slice_from_cstr(arena_printf(&op->arena, "%s/" SLICE_FMT,
-			sharing_config.shared_root, SLICE_ARG(from->below)));
+		*ret_path = slice_printf(&op->arena, "%s/" SLICE_FMT, sharing_config.shared_root,
+			SLICE_ARG(from->below));
 	return NULL;
 }
 

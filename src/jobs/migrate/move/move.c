@@ -141,8 +141,7 @@ static struct error *prepare_login(struct op *op, struct mover *mover, struct sl
 		.password = master.password};
 	while (slice_split(&excluded, '\n', &pattern) && pattern.len)
 		*ARENA_PUSH(&op->arena, mover->login.patterns, mover->login.pattern_count) =
-			slice_from_cstr(
-				arena_printf(&op->arena, "!" SLICE_FMT, SLICE_ARG(pattern)));
+			slice_printf(&op->arena, "!" SLICE_FMT, SLICE_ARG(pattern));
 	return old_server_ca(op, &mover->login.ca_pem);
 }
 

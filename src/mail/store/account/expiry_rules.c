@@ -63,8 +63,7 @@ struct error *expiry_rules_remove(
 	struct op *op, struct engine *engine, struct slice scope, struct slice folder)
 {
 	struct engine_rows rows;
-	struct mutations deletes;
-	mutations_init(&deletes, &op->arena);
+	struct mutations deletes = {.arena = &op->arena};
 	TRY(scan(op, engine, scope, &rows));
 	for (size_t i = 0; i < rows.count; i++)
 		if (!folder.len || slice_equal(slice_from(rows.rows[i].key, 1), folder))

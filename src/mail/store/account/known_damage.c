@@ -82,13 +82,12 @@ static struct error *write_kinds(struct op *op, struct engine *engine, struct ac
 	USE_DISK_RESERVE(op);
 	const struct slice partition = key_id(&op->arena, account.uuid);
 	struct stored stored = {0};
-	struct mutations rows;
 	TRY(rows_each_page(engine, op, &known_damage_table, partition, take_rows, &stored));
 
 	const uint64_t version = rows_version_above(stored.version);
 	const struct slice value =
 		row_encode_in(&op->arena, &known_damage_row, &(struct known_damage){version});
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (unsigned kind = 1; kind <= DAMAGE_RISK_ACCEPTED; kind <<= 1) {
 		const struct slice key = key_u32_row(&op->arena, kind);
 		if (kind & found & ~stored.kinds)

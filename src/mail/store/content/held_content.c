@@ -92,9 +92,8 @@ struct error *held_contents_release_for(struct op *op, struct mail_store *store,
 	struct account_id account, const struct blob_id *ids, size_t count)
 {
 	USE_DISK_RESERVE(op);
-	struct mutations rows;
 	uint64_t now_us = clock_realtime_us();
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (const struct blob_id *id = ids; id < ids + count; id++) {
 		const struct blob_candidate candidate = {
 			.blob_id = id->uuid, .account_id = account.uuid};

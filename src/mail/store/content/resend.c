@@ -54,11 +54,10 @@ static struct error *read_newest(struct op *op, struct batch *batch)
 
 static struct error *send_rows(struct op *op, struct batch *batch)
 {
-	struct mutations rows;
 	if (!batch->count)
 		return NULL;
 	TRY(read_newest(op, batch));
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (const struct engine_read *read = batch->reads; read < batch->reads + batch->count;
 		read++)
 		if (read->found)

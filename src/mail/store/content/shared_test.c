@@ -221,7 +221,6 @@ static void when_note_is_lost(struct world *w, const struct table *table, struct
 {
 	struct op *op = &w->mail.op;
 	struct engine_row note;
-	struct mutations lost;
 	bool found;
 	struct slice partition = key_id(&op->arena, w->shared.blob.uuid);
 	struct slice key =
@@ -229,7 +228,7 @@ static void when_note_is_lost(struct world *w, const struct table *table, struct
 	assert_null(
 		engine_get(w->mail.engine, op, table, partition, key, READ_NORMAL, &found, &note));
 	assert_true(found);
-	mutations_init(&lost, &op->arena);
+	struct mutations lost = {.arena = &op->arena};
 	mutations_delete(&lost, table, partition, key, note.version);
 	assert_null(engine_write(w->mail.engine, op, lost.items, lost.count, DURABLE));
 }

@@ -224,8 +224,7 @@ struct error *document_replace(struct op *op, struct mail_store *store, struct a
 	struct replacement replacement = {.guard = guard};
 	struct commit_change change = {.plan = plan_replacement, .context = &replacement};
 	if (content.len) {
-		struct mutations hold;
-		mutations_init(&hold, &op->arena);
+		struct mutations hold = {.arena = &op->arena};
 		change.content_put_ns = clock_boottime_ns();
 		TRY(held_content_put(op, store, content, 0, &hold, &replacement.version));
 		TRY(engine_write(store->engine, op, hold.items, hold.count, DURABLE));

@@ -109,10 +109,9 @@ static void show_grant(struct op *op, struct mail_store *store, struct account_i
 {
 	struct arena *arena = &op->arena;
 	struct shared_to row = {.modseq = modseq};
-	struct mutations rows;
 	struct slice partition = key_id(arena, planned->grant.account.uuid);
 	struct slice key = key_shared_to(arena, owner, planned->change->mailbox);
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &shared_to_table, partition, key,
 		row_encode_in(arena, &shared_to_row, &row), modseq);
 	struct error *err = engine_write(store->engine, op, rows.items, rows.count, RELAXED);

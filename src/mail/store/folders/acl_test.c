@@ -164,10 +164,9 @@ static void a_lost_row_of_the_listing_is_put_back(void **state)
 {
 	struct people *p = *state;
 	struct op *op = &p->w.op;
-	struct mutations gone;
 	struct account_repair_report report;
 	grant(p, "INBOX", RIGHT_LOOKUP);
-	mutations_init(&gone, &op->arena);
+	struct mutations gone = {.arena = &op->arena};
 	mutations_delete(&gone, &shared_to_table, key_id(&op->arena, p->bob.uuid),
 		key_shared_to(&op->arena, p->alice, status_of(p, p->alice, "INBOX").id),
 		clock_realtime_us());

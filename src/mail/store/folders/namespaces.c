@@ -18,8 +18,8 @@ struct slice path_unreserved(struct arena *arena, struct slice path)
 	size_t end = slice_find_char(path, '/');
 	if (!path_is_reserved(path))
 		return path;
-	return slice_from_cstr(arena_printf(arena, SLICE_FMT " (private)" SLICE_FMT,
-		SLICE_ARG(slice_range(path, 0, end)), SLICE_ARG(slice_from(path, end))));
+	return slice_printf(arena, SLICE_FMT " (private)" SLICE_FMT,
+		SLICE_ARG(slice_range(path, 0, end)), SLICE_ARG(slice_from(path, end)));
 }
 
 struct naming_config naming_config;

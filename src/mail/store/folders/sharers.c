@@ -58,8 +58,7 @@ struct error *sharer_is_recorded(struct op *op, struct engine *engine, struct bl
 struct error *sharer_record(struct op *op, struct engine *engine, struct blob_id blob,
 	struct message_id message, struct account_id account)
 {
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	put_blob_references(&rows, account, message, blob, clock_realtime_us());
 	return engine_write(engine, op, rows.items, rows.count, DURABLE);
 }

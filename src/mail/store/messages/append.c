@@ -422,8 +422,7 @@ struct error *gc_add_candidates(struct op *op, struct engine *engine, struct sli
 	struct reader reader = reader_of(detail);
 	struct arena *arena = &op->arena;
 	uint64_t now_us = clock_realtime_us();
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	do {
 		struct message_id message;
 		struct blob_candidate candidate = {0};
@@ -521,8 +520,7 @@ static struct error *store_early(struct op *op, void *context, size_t index)
 {
 	struct append *append = context;
 	struct part *part = &append->parts[index];
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	if (!engine_is_atomic(append->store->engine))
 		return store_content(op, append, part, &rows);
 	if (!blob_is_outside_engine(append->store->blobs, part->message.blob_id))
@@ -691,8 +689,7 @@ struct commit_change append_change(
 static struct error *commit_append(struct op *op, struct append *append)
 {
 	const struct append_request *request = append->request;
-	struct mutations staged;
-	mutations_init(&staged, &op->arena);
+	struct mutations staged = {.arena = &op->arena};
 	struct commit_change change = append_change(op, append, &staged);
 	bool is_unused = true;
 	struct error *err = read_key_and_store(op, append, &staged);
@@ -966,8 +963,7 @@ struct error *mailbox_release_idempotency_key(
 	if (!append.has_once || append.once.released)
 		return NULL;
 	append.once.released = 1;
-	struct mutations rows;
-	mutations_init(&rows, arena);
+	struct mutations rows = {.arena = arena};
 	mutations_put(&rows, &idempotency_table, key_idempotency(arena, account, once_key),
 		key_kind_row(arena, 0), row_encode_in(arena, &idempotency_row, &append.once),
 		append.once.modseq + 1);

@@ -89,8 +89,7 @@ static struct error *read_all(struct op *op, struct batch *batch)
 /* An engine that is not atomic needs the staged rows before the commit. */
 static struct error *write_staged(struct op *op, struct batch *batch)
 {
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (const struct member *member = batch->members; member < batch->members + batch->count;
 		member++)
 		for (size_t i = 0; i < member->staged.count; i++) {
@@ -193,7 +192,7 @@ static struct error *append_some(struct op *op, struct mail_store *store,
 			.parts = &members[i].part,
 			.part_count = 1,
 			.leaves_rows = true};
-		mutations_init(&members[i].staged, &op->arena);
+		members[i].staged = (struct mutations){.arena = &op->arena};
 	}
 	struct batch batch = {
 		store, members, ARENA_ARRAY(&op->arena, struct commit_change, count), count};

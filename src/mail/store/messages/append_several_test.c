@@ -27,11 +27,11 @@ static int set_up(void **state)
 	for (size_t i = 0; i < COUNT; i++)
 		requests[i] = (struct append_request){.account = w->account,
 			.path = SLICE("INBOX"),
-			.content = slice_from_cstr(arena_printf(&w->op.arena,
+			.content = slice_printf(&w->op.arena,
 				"Subject: s\r\nMessage-ID: <%03zu@a>\r\nReferences: "
 				"<%03zu@a>\r\n\r\n",
-				i, i / 2 * 2)),
-			.once_key = slice_from_cstr(arena_printf(&w->op.arena, "%032zu", i))};
+				i, i / 2 * 2),
+			.once_key = slice_printf(&w->op.arena, "%032zu", i)};
 	usual = commit_settings;
 	*state = w;
 	return 0;

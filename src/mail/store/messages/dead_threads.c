@@ -58,8 +58,7 @@ static struct error *mark_live(struct op *op, struct removal *r)
 static struct error *remove_from_page(struct op *op, void *context, struct engine_rows page)
 {
 	struct removal *r = context;
-	struct mutations deletes;
-	mutations_init(&deletes, &op->arena);
+	struct mutations deletes = {.arena = &op->arena};
 	r->rows += page.count;
 	for (size_t i = 0; i < page.count && r->deleted < DELETES_MAX; i++) {
 		const struct engine_row *row = &page.rows[i];

@@ -178,8 +178,7 @@ static size_t copy_pending(struct arena *arena, struct recent_markers *markers, 
 static struct error *store_batch(
 	struct op *op, struct mail_store *store, const struct marker *batch, size_t count)
 {
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {
 		const struct recent_marker row = {.first_uid = batch[i].first_uid};
 		mutations_put(&rows, &recent_table, key_id(&op->arena, batch[i].mailbox.uuid),

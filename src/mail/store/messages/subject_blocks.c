@@ -105,9 +105,8 @@ static bool has_id_between(const struct erasure *erasure, struct slice lowest, s
 static struct error *erase_page(struct op *op, void *context, struct engine_rows page)
 {
 	const struct erasure *erasure = context;
-	struct mutations blocks, references;
-	mutations_init(&blocks, &op->arena);
-	mutations_init(&references, &op->arena);
+	struct mutations blocks = {.arena = &op->arena};
+	struct mutations references = {.arena = &op->arena};
 	for (size_t i = 0; i < page.count; i++) {
 		struct reader key = reader_of(slice_from(page.rows[i].key, 1));
 		const struct slice block = reader_bytes(&key, sizeof(struct uuid));

@@ -359,7 +359,6 @@ struct error *write_summary(struct op *op, struct mail_store *store, struct acco
 	const struct message *message, struct slice smtp_envelope,
 	const struct message_summary *summary, struct slice content)
 {
-	struct mutations out;
 	uint8_t sha256[SHA256_SIZE];
 	sha256_of(content, sha256);
 	struct message_summary_columns columns = {.account_id = account.uuid,
@@ -367,7 +366,7 @@ struct error *write_summary(struct op *op, struct mail_store *store, struct acco
 		.sha256 = slice_of(sha256, sizeof(sha256)),
 		.smtp_envelope = smtp_envelope};
 	TRY(summary_to_columns(op, store, message, summary, content, &columns));
-	mutations_init(&out, &op->arena);
+	struct mutations out = {.arena = &op->arena};
 	mutations_put(&out, &message_table, key_id(&op->arena, message->id.uuid),
 		key_kind_row(&op->arena, MESSAGE_SUMMARY),
 		row_encode_in(&op->arena, &message_summary_row, &columns), clock_realtime_us());

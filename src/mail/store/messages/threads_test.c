@@ -318,7 +318,6 @@ static void the_date_listing_is_repaired(void **state)
 	struct arena *arena = &w->op.arena;
 	struct account_repair_report report;
 	struct account_static now;
-	struct mutations damage;
 	const struct thread_pointer row = {append(w, ROOT)};
 	append(w, REPLY);
 	struct date_page before = listing(w);
@@ -327,7 +326,7 @@ static void the_date_listing_is_repaired(void **state)
 	apply(w);
 	assert_null(commit_read_state(&w->op, w->store->commit, w->account, &now));
 	/* The row of the reply is lost, and the old row of the moved message comes back. */
-	mutations_init(&damage, arena);
+	struct mutations damage = {.arena = arena};
 	struct slice partition =
 		key_date_period(arena, w->account, date_period(before.items[0].key.date_us));
 	mutations_delete(&damage, &message_date_table, partition,

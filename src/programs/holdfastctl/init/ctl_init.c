@@ -49,10 +49,8 @@ static struct error *create_postmaster(
 static struct error *create_abuse_alias(
 	struct op *op, struct accounts *accounts, struct slice domain)
 {
-	struct slice address =
-		slice_from_cstr(arena_printf(&op->arena, "abuse@" SLICE_FMT, SLICE_ARG(domain)));
-	struct slice target = slice_from_cstr(
-		arena_printf(&op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(domain)));
+	struct slice address = slice_printf(&op->arena, "abuse@" SLICE_FMT, SLICE_ARG(domain));
+	struct slice target = slice_printf(&op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(domain));
 	struct alias_info alias;
 	struct error *err = alias_get(op, accounts, address, &alias);
 	if (!err || err->kind != ERR_NOT_FOUND)

@@ -114,8 +114,7 @@ static struct error *share(
 struct error *init_write_file(struct op *op, const struct init_plan *plan, const char *path,
 	const char *text, mode_t mode)
 {
-	TRY(file_write(op, path, O_CREAT | O_EXCL,
-		slice_from_cstr(arena_printf(&op->arena, "%s\n", text))));
+	TRY(file_write(op, path, O_CREAT | O_EXCL, slice_printf(&op->arena, "%s\n", text)));
 	TRY(file_sync_name(op, path));
 	return share(op, plan, path, mode);
 }

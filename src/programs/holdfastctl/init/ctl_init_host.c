@@ -110,8 +110,7 @@ static const char *find_listening_socket(struct op *op, const char *table_path, 
 			if (word.len)
 				columns[i++] = word;
 		if (slice_equal(columns[STATE], SLICE("0A")) &&
-			slice_ends_with(columns[LOCAL],
-				slice_from_cstr(arena_printf(&op->arena, ":%04X", port))))
+			slice_ends_with(columns[LOCAL], slice_printf(&op->arena, ":%04X", port)))
 			return arena_printf(
 				&op->arena, "socket:[" SLICE_FMT "]", SLICE_ARG(columns[INODE]));
 	}

@@ -16,8 +16,8 @@ struct error *server_program_open(struct op *op, int *ret_program)
 	if (readlink("/proc/self/exe", self, sizeof(self) - 1) < 0)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot read /proc/self/exe: %m");
 	const char *own = dirname(self), *path = secure_getenv("PATH");
-	struct slice folder, rest = slice_from_cstr(arena_printf(
-				     &op->arena, "%s:%s/../sbin:%s", own, own, path ? path : ""));
+	struct slice folder,
+		rest = slice_printf(&op->arena, "%s:%s/../sbin:%s", own, own, path ? path : "");
 
 	while (slice_split(&rest, ':', &folder)) {
 		*ret_program =

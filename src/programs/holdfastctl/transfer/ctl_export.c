@@ -202,8 +202,8 @@ static struct error *fetch_several(
 
 	struct slice rest = reply.text;
 	for (size_t i = 0; i < count; i++) {
-		const struct slice line = slice_from_cstr(arena_printf(&op->arena, "%u %llu\n",
-			messages[i].uid, (unsigned long long)messages[i].size));
+		const struct slice line = slice_printf(&op->arena, "%u %llu\n", messages[i].uid,
+			(unsigned long long)messages[i].size);
 		if (!slice_starts_with(rest, line) || rest.len - line.len < messages[i].size)
 			continue;
 		messages[i].content = slice_range(rest, line.len, line.len + messages[i].size);

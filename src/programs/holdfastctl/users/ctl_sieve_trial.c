@@ -40,8 +40,7 @@ static void add_folder(struct trial *trial, struct op *op, struct slice path)
 	folder->path = path;
 	for (size_t i = 0; i < ARRAY_SIZE(uses); i++)
 		if (slice_equal(path, slice_from_cstr(uses[i])))
-			folder->special_use =
-				slice_from_cstr(arena_printf(&op->arena, "\\%s", uses[i]));
+			folder->special_use = slice_printf(&op->arena, "\\%s", uses[i]);
 }
 
 static struct slice without_brackets(const char *text)
@@ -88,8 +87,8 @@ static void complete_envelope(struct op *op, struct sieve_input *input)
 	struct slice user = slice_range(to.local, 0, slice_find_char(to.local, '+'));
 	input->user = input->recipient;
 	if (user.len && user.len < to.local.len)
-		input->user = slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
-			SLICE_ARG(user), SLICE_ARG(to.domain)));
+		input->user = slice_printf(
+			&op->arena, SLICE_FMT "@" SLICE_FMT, SLICE_ARG(user), SLICE_ARG(to.domain));
 }
 
 static struct error *load_script(struct op *op, struct trial *trial, const char *path,

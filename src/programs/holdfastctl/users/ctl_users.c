@@ -241,8 +241,8 @@ static struct error *import_line(struct op *op, struct user_import *import, stru
 		return NULL;
 	}
 	if (!is_whole)
-		address = slice_from_cstr(arena_printf(
-			&op->arena, SLICE_FMT "@%s", SLICE_ARG(address), import->domain));
+		address = slice_printf(
+			&op->arena, SLICE_FMT "@%s", SLICE_ARG(address), import->domain);
 	if (address.len > ADDRESS_MAX || line.hash.len > HASH_MAX) {
 		report_failure(import, import->line, "the user or the hash is too long");
 		return NULL;

@@ -62,8 +62,7 @@ static int tear_down(void **state)
 static struct error *add(struct world *w, struct account_id account, uint32_t uid)
 {
 	struct search_texts texts = {.is_whole = true};
-	texts.fields[TEXT_BODY] =
-		slice_from_cstr(arena_printf(&w->op.arena, "common words and number%06u", uid));
+	texts.fields[TEXT_BODY] = slice_printf(&w->op.arena, "common words and number%06u", uid);
 	struct index_coverage covered = {w->mailbox, 1, uid + 1};
 	struct index_add added = {
 		.place = {w->mailbox, uid}, .message = {uuid_v7()}, .texts = &texts};

@@ -149,9 +149,9 @@ struct error *fts5_prove(
 	TRY(fts5_prepare_kept(op, file,
 		"SELECT rowid FROM words WHERE words MATCH ? ORDER BY rowid", &statement));
 	fts5_bind_text(&statement,
-		slice_from_cstr(arena_printf(&op->arena,
+		slice_printf(&op->arena,
 			"(body : \"" SLICE_FMT "\"*) NOT (altered : \"" SLICE_FMT "\"*)",
-			SLICE_ARG(word), SLICE_ARG(word))));
+			SLICE_ARG(word), SLICE_ARG(word)));
 
 	for (;;) {
 		bool row;

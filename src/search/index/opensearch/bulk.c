@@ -35,8 +35,7 @@ static struct slice with_guard(struct arena *arena, struct slice lines)
 	const struct slice name = SLICE("\"routing\":\"");
 	const struct slice rest = slice_from(lines, slice_find(lines, name) + name.len);
 	const char *routing = arena_cstr(arena, slice_range(rest, 0, slice_find_char(rest, '"')));
-	return slice_from_cstr(
-		arena_printf(arena, ALIAS_GUARD SLICE_FMT, routing, SLICE_ARG(lines)));
+	return slice_printf(arena, ALIAS_GUARD SLICE_FMT, routing, SLICE_ARG(lines));
 }
 
 /* Returns the offset of an action near the middle, or 0 if there is only one. */

@@ -456,13 +456,12 @@ static void name_indexes(
 	uint32_t id = mapping_id(options);
 	uint32_t resharded_id = (uint32_t)XXH64("shards", 6, options->shards << 32 | id);
 	shared->prefix = heap_cstr(slice_from_cstr(name));
-	shared->plain_name = heap_cstr(slice_from_cstr(arena_printf(arena, "%s-%08x", name, id)));
-	shared->resharded_name =
-		heap_cstr(slice_from_cstr(arena_printf(arena, "%s-%08x", name, resharded_id)));
+	shared->plain_name = heap_cstr(slice_printf(arena, "%s-%08x", name, id));
+	shared->resharded_name = heap_cstr(slice_printf(arena, "%s-%08x", name, resharded_id));
 	shared->index_name = shared->plain_name;
 	shared->shards = options->shards;
-	shared->read_alias = heap_cstr(slice_from_cstr(arena_printf(arena, "%s-read", name)));
-	shared->write_alias = heap_cstr(slice_from_cstr(arena_printf(arena, "%s-write", name)));
+	shared->read_alias = heap_cstr(slice_printf(arena, "%s-read", name));
+	shared->write_alias = heap_cstr(slice_printf(arena, "%s-write", name));
 }
 
 /* A node holds only bus.prefetch notifications, which limits the accounts of one batch. */

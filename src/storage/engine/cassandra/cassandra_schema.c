@@ -237,7 +237,7 @@ static struct error *await_agreement(struct op *op, const struct schema *schema)
 
 #define ADD(op, list, ...)                                       \
 	(*ARENA_PUSH(&(op)->arena, (list).items, (list).count) = \
-			slice_from_cstr(arena_printf(&(op)->arena, __VA_ARGS__)))
+			slice_printf(&(op)->arena, __VA_ARGS__))
 
 /* ---- check ---- */
 

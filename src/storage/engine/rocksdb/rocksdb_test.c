@@ -344,8 +344,7 @@ static void a_row_of_a_large_file_is_found_without_reading_much_of_it(void **sta
 	struct engine *engine = open_with(&limits);
 	for (uint32_t n = 0; n < ROWS;) {
 		AUTO_OP(op, "test");
-		struct mutations rows;
-		mutations_init(&rows, &op.arena);
+		struct mutations rows = {.arena = &op.arena};
 		for (int i = 0; i < BATCH; i++, n++)
 			mutations_put(&rows, &mailbox_map_table, SLICE("p"),
 				key_u32_row(&op.arena, n), SLICE("v"), 1);
@@ -469,8 +468,7 @@ static void a_store_of_few_files_has_all_of_them_open(void **state)
 	for (uint32_t n = 0; n < FILES; n++) {
 		AUTO_OP(op, "test");
 		struct engine *engine = open_with(&limits); /* each round produces one table file */
-		struct mutations rows;
-		mutations_init(&rows, &op.arena);
+		struct mutations rows = {.arena = &op.arena};
 		for (uint32_t i = 0; i < 2; i++)
 			mutations_put(&rows, &mailbox_map_table, SLICE("p"),
 				key_u32_row(&op.arena, 2 * n + i), SLICE("v"), 1);

@@ -111,10 +111,8 @@ static void set_alias(
 
 static struct slice name(struct world *w, const char *format, int number)
 {
-	struct slice text =
-		slice_from_cstr(arena_printf(&w->mail.op.arena, "%s%d", format, number));
-	return slice_from_cstr(
-		arena_printf(&w->mail.op.arena, SLICE_FMT "@example.org", SLICE_ARG(text)));
+	struct slice text = slice_printf(&w->mail.op.arena, "%s%d", format, number);
+	return slice_printf(&w->mail.op.arena, SLICE_FMT "@example.org", SLICE_ARG(text));
 }
 
 static void nested_aliases_resolve_and_loops_end(void **state)
@@ -341,8 +339,8 @@ static void a_page_of_domains_reads_no_others(void **state)
 	struct op *op = &w->mail.op;
 	enum { DOMAINS = 300, LIMIT = 20 };
 	for (int i = 1; i < DOMAINS; i++)
-		assert_null(domain_create(op, w->accounts,
-			slice_from_cstr(arena_printf(&op->arena, "d%d.example", i))));
+		assert_null(
+			domain_create(op, w->accounts, slice_printf(&op->arena, "d%d.example", i)));
 	struct list_part part = {.limit = LIMIT, .has_more = true};
 	size_t seen = 0;
 	while (part.has_more) {
@@ -405,8 +403,8 @@ static void no_user_is_left_without_a_domain(void **state)
 		meeting.other_creates = i % 2;
 		meeting.at = i / 2 + 1;
 		meeting.step = 0;
-		meeting.domain = slice_from_cstr(arena_printf(&op->arena, "d%u.example", i));
-		meeting.user = slice_from_cstr(arena_printf(&op->arena, "a@d%u.example", i));
+		meeting.domain = slice_printf(&op->arena, "d%u.example", i);
+		meeting.user = slice_printf(&op->arena, "a@d%u.example", i);
 		assert_null(domain_create(op, w->accounts, meeting.domain));
 		fault_on_step(w->mail.engine, meet, &meeting);
 		act(&meeting, !meeting.other_creates);

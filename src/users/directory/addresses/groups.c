@@ -87,8 +87,7 @@ static struct error *visit_later(struct walk *walk, struct slice name)
 static struct error *index_targets(
 	struct walk *walk, struct slice alias, const struct slice *targets, size_t count)
 {
-	struct mutations rows;
-	mutations_init(&rows, &walk->op->arena);
+	struct mutations rows = {.arena = &walk->op->arena};
 	for (size_t i = 0; i < count; i++) {
 		if (slice_starts_with(targets[i], OUTSIDE_PREFIX) ||
 			slice_starts_with(targets[i], ERROR_PREFIX))
@@ -138,11 +137,10 @@ struct error *groups_end_shares(struct op *op, struct accounts *accounts, struct
 
 struct error *group_register(struct op *op, struct accounts *accounts, const struct group *group)
 {
-	struct mutations rows;
 	struct slice *targets;
 	size_t count;
 	bool found = false;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	put_row(op, &rows, SLICE(""), SLICE(""));
 	put_row(op, &rows, group->is_alias ? group->name : text_of(op, group->id), SLICE(""));
 	TRY(engine_write(accounts->engine, op, rows.items, rows.count, DURABLE));
@@ -322,9 +320,9 @@ struct error *group_has_member(struct op *op, struct accounts *accounts, struct 
 {
 	/* This key is longer than an account id, so it cannot collide with the cache's other
 	 * keys. */
-	const struct slice key = slice_from_cstr(
-		arena_printf(&op->arena, "is a member of the group: " SLICE_FMT " " SLICE_FMT,
-			SLICE_ARG(address), SLICE_ARG(name)));
+	const struct slice key =
+		slice_printf(&op->arena, "is a member of the group: " SLICE_FMT " " SLICE_FMT,
+			SLICE_ARG(address), SLICE_ARG(name));
 	if (recent_find(&accounts->groups, key, ret_has))
 		return NULL;
 	*ret_has = false;

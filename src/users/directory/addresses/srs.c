@@ -136,9 +136,8 @@ struct error *srs_forward(struct op *op, struct accounts *accounts, struct slice
 			base32[day % 32], SLICE_ARG(domain), SLICE_ARG(local));
 	}
 	struct slice hash = hash_of(op, key, is_first, buf_as_slice(&payload));
-	*ret_sender = slice_from_cstr(
-		arena_printf(&op->arena, "SRS%d=" SLICE_FMT "=" SLICE_FMT "@" SLICE_FMT, !is_first,
-			SLICE_ARG(hash), SLICE_ARG(payload), SLICE_ARG(our_domain)));
+	*ret_sender = slice_printf(&op->arena, "SRS%d=" SLICE_FMT "=" SLICE_FMT "@" SLICE_FMT,
+		!is_first, SLICE_ARG(hash), SLICE_ARG(payload), SLICE_ARG(our_domain));
 	return NULL;
 }
 
@@ -190,7 +189,7 @@ struct error *srs_reverse(
 		(is_first && (!slice_split(&rest, '=', &stamp) || !is_fresh(stamp))) ||
 		!slice_split(&rest, '=', &domain) || !rest.len)
 		return op_fail(op, ERR_NOT_FOUND, "the SRS address is not valid, or has expired");
-	*ret_address = slice_from_cstr(arena_printf(&op->arena, "%s" SLICE_FMT "@" SLICE_FMT,
-		is_first ? "" : "SRS0", SLICE_ARG(rest), SLICE_ARG(domain)));
+	*ret_address = slice_printf(&op->arena, "%s" SLICE_FMT "@" SLICE_FMT,
+		is_first ? "" : "SRS0", SLICE_ARG(rest), SLICE_ARG(domain));
 	return NULL;
 }

@@ -61,7 +61,6 @@ struct error *target_index_add(struct op *op, struct accounts *accounts, struct 
 {
 	struct hash_map indexed = {0};
 	struct alias replaced;
-	struct mutations rows;
 	struct slice *targets;
 	size_t count;
 	/* If the former record cannot be decoded, the only cost is that more rows are written. */
@@ -70,7 +69,7 @@ struct error *target_index_add(struct op *op, struct accounts *accounts, struct 
 		!alias_decode_targets(op, replaced.targets, &targets, &count))
 		for (size_t i = 0; i < count; i++)
 			hash_map_put(&indexed, targets[i], &indexed);
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	struct error *err = add_rows(op, name, alias, &indexed, &rows);
 	hash_map_done(&indexed);
 	return err ? err : engine_write(accounts->engine, op, rows.items, rows.count, DURABLE);
@@ -122,11 +121,10 @@ static struct error *fill_page(
 	struct op *op, struct engine *engine, const struct slice *names, size_t count)
 {
 	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count);
-	struct mutations rows;
 	for (size_t i = 0; i < count; i++)
 		reads[i] = (struct engine_read){&alias_table, names[i]};
 	TRY(engine_get_many(engine, op, reads, count, READ_NORMAL));
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {
 		struct alias alias = {.state = RECORD_DELETED};
 		struct error *err = reads[i].found
@@ -160,8 +158,7 @@ struct error *target_index_fill(
 		buf_append(cursor, names[count - 1]);
 		return NULL;
 	}
-	struct mutations mark;
-	mutations_init(&mark, &op->arena);
+	struct mutations mark = {.arena = &op->arena};
 	put_row(&mark, 0, engine->datacenter);
 	TRY(engine_write(engine, op, mark.items, mark.count, DURABLE));
 	*ret_is_complete = true;

@@ -61,8 +61,7 @@ static struct error *read_binding(struct op *op, struct accounts *accounts, stru
 static struct error *write_row(struct op *op, struct accounts *accounts, const struct table *table,
 	struct slice partition, const void *row, uint64_t version)
 {
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
+	struct mutations rows = {.arena = &op->arena};
 	if (row)
 		mutations_put(&rows, table, partition, ROW_KEY,
 			row_encode_in(&op->arena, table->rows[0], row), version);

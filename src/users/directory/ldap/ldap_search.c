@@ -87,8 +87,8 @@ struct error *ldap_cached_search(struct op *op, struct accounts *accounts,
 	struct ldap_directory *ldap = accounts->ldap;
 	uint8_t digest[SHA256_SIZE] = {0};
 	struct slice key = slice_of(digest, sizeof(digest));
-	sha256_of(slice_from_cstr(arena_printf(&op->arena, "%d %s\n%s\n%s", query->is_one_entry,
-			  query->attributes, query->filter, query->base)),
+	sha256_of(slice_printf(&op->arena, "%d %s\n%s\n%s", query->is_one_entry, query->attributes,
+			  query->filter, query->base),
 		digest);
 	if (recent_find_bytes(&ldap->results, &op->arena, key, ret_result))
 		return NULL;

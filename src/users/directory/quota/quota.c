@@ -19,8 +19,8 @@ static struct error *read_domain_limits(struct op *op, struct accounts *accounts
 	struct domain domain;
 	struct slice bytes;
 	bool found;
-	const struct slice key = slice_from_cstr(
-		arena_printf(&op->arena, "limits of the domain " SLICE_FMT, SLICE_ARG(name)));
+	const struct slice key =
+		slice_printf(&op->arena, "limits of the domain " SLICE_FMT, SLICE_ARG(name));
 	if (recent_find_bytes(&accounts->quotas, &op->arena, key, &bytes)) {
 		LOAD(ret_limits, bytes, 0);
 		return NULL;
