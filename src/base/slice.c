@@ -122,7 +122,9 @@ bool slice_is_ascii(struct slice s)
 
 struct slice slice_truncate_utf8(struct slice s, size_t max)
 {
-	while (max && max < s.len && (AT(s, max) & 0xc0) == 0x80)
+	/* A sequence has at most three continuation bytes. Without that bound, invalid text could
+	 * give an empty result, and a caller that takes piece after piece would never end. */
+	for (int i = 0; i < 3 && max && max < s.len && (AT(s, max) & 0xc0) == 0x80; i++)
 		max--;
 	return slice_range(s, 0, max);
 }

@@ -79,7 +79,7 @@ static void put_words(struct field *field, struct slice text)
 static void put_encoded(struct field *field, struct slice text)
 {
 	while (text.len) {
-		struct slice piece = first_bytes(text, ENCODED_BYTES_MAX);
+		struct slice piece = slice_truncate_utf8(text, ENCODED_BYTES_MAX);
 		text = slice_from(text, piece.len);
 		begin_word(field, strlen("=?utf-8?B?"
 					 "?=") +
@@ -166,7 +166,7 @@ static void put_mailbox(struct field *field, struct mailbox mailbox)
 void compose_mailbox(struct buf *out, const char *name, struct mailbox mailbox)
 {
 	struct field field = begin_field(out, slice_from_cstr(name));
-	mailbox.name = first_bytes(mailbox.name, WORD_BYTES_MAX / 2);
+	mailbox.name = slice_truncate_utf8(mailbox.name, WORD_BYTES_MAX / 2);
 	put_mailbox(&field, mailbox);
 	buf_append(out, SLICE("\r\n"));
 }

@@ -81,9 +81,11 @@ static struct buf compose_notification(
 	subject =
 		subject.ptr ? encoded_words_decode(&run->scratch, subject) : outgoing_subject(run);
 	compose_field(&out, SLICE("Subject"),
-		subject.len ? first_bytes(subject, KIB(1)) : SLICE("Notification of new message"));
+		subject.len ? slice_truncate_utf8(subject, KIB(1))
+			    : SLICE("Notification of new message"));
 	if (mailto->keywords.len)
-		compose_field(&out, SLICE("Keywords"), first_bytes(mailto->keywords, KIB(1)));
+		compose_field(
+			&out, SLICE("Keywords"), slice_truncate_utf8(mailto->keywords, KIB(1)));
 	struct slice importance = run_string(run, node_value(node, TAG_IMPORTANCE));
 	if (slice_equal(importance, SLICE("1")) || node_has(node, TAG_HIGH))
 		buf_append(&out, SLICE("Importance: High\r\nX-Priority: 1 (Highest)\r\n"));
@@ -154,7 +156,8 @@ static bool find_placeholder(struct run *run, struct slice name, struct slice *r
 		   (slice_starts_with_nocase(name, SLICE("text[")) &&
 			   slice_ends_with(name, SLICE("]")) &&
 			   slice_parse_u64(slice_range(name, 5, name.len - 1), &length))) {
-		*ret_value = first_characters(first_bytes(first_text(run), OLD_BODY_MAX), length);
+		*ret_value = first_characters(
+			slice_truncate_utf8(first_text(run), OLD_BODY_MAX), length);
 	} else {
 		return false;
 	}
@@ -172,7 +175,7 @@ static struct slice fill_placeholders(struct run *run, struct slice text)
 			end < rest.len && find_placeholder(run, slice_range(rest, 0, end), &value);
 		buf_append(&out, slice_range(text, 0, start + !is_found));
 		if (is_found)
-			buf_append(&out, first_bytes(value, OLD_BODY_MAX));
+			buf_append(&out, slice_truncate_utf8(value, OLD_BODY_MAX));
 		text = is_found ? slice_from(rest, end + 1) : rest;
 	}
 	buf_append(&out, SLICE("\r\n"));

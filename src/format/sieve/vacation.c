@@ -165,7 +165,8 @@ static void write_into_entity(struct buf *out, struct slice value)
 
 static void put_subject(struct run *run, const struct node *node, struct buf *out)
 {
-	struct slice given = first_bytes(run_string(run, node_value(node, TAG_SUBJECT)), KIB(1));
+	struct slice given =
+		slice_truncate_utf8(run_string(run, node_value(node, TAG_SUBJECT)), KIB(1));
 	/* The subject of an out-of-office reply is plain text, not a script's. */
 	if (given.len && !run->script.is_beside) {
 		compose_script_field(out, SLICE("Subject"), given);

@@ -17,7 +17,7 @@ const char *shown(struct arena *arena, struct slice text)
 {
 	struct buf out = buf_in(arena);
 	buf_append_char(&out, '"');
-	escape_text(&out, first_bytes(text, SHOWN_MAX), "\"");
+	escape_text(&out, slice_truncate_utf8(text, SHOWN_MAX), "\"");
 	buf_append(&out, text.len > SHOWN_MAX ? SLICE("...\"") : SLICE("\""));
 	buf_append_char(&out, '\0');
 	return out.ptr;

@@ -77,7 +77,7 @@ void variables_end(struct frame *frame)
 void variable_assign(struct run *run, struct buf *variable, struct slice value)
 {
 	variable->len = 0;
-	buf_append(variable, first_bytes(value, VARIABLE_BYTES_MAX));
+	buf_append(variable, slice_truncate_utf8(value, VARIABLE_BYTES_MAX));
 	run_spend(run, variable->len);
 }
 
@@ -123,7 +123,7 @@ static void assign_modified(struct run *run, const struct node *node, struct sli
 {
 	struct arena *arena = &run->scratch;
 	if (!node_has(node, TAG_LENGTH))
-		value = first_bytes(value, VARIABLE_BYTES_MAX);
+		value = slice_truncate_utf8(value, VARIABLE_BYTES_MAX);
 	if (node->tags) {
 		if (!run_use_scratch(run, value.len) || !run_spend(run, PIECE_COST * value.len))
 			return;
@@ -147,8 +147,8 @@ void do_set(struct run *run, const struct node *node)
 
 void do_extracttext(struct run *run, const struct node *node)
 {
-	struct slice text =
-		first_bytes(view_part_text(&run->view, run->script.part), VARIABLE_BYTES_MAX);
+	struct slice text = slice_truncate_utf8(
+		view_part_text(&run->view, run->script.part), VARIABLE_BYTES_MAX);
 	assign_modified(
 		run, node, first_characters(text, node_number(node, TAG_FIRST, UINT64_MAX)));
 }

@@ -359,10 +359,3 @@ struct slice first_characters(struct slice text, uint64_t count)
 			break;
 	return slice_range(text, 0, len);
 }
-
-struct slice first_bytes(struct slice text, size_t len)
-{
-	for (int i = 0; i < 3 && len && len < text.len && is_continuation(AT(text, len)); i++)
-		len--;
-	return slice_range(text, 0, len);
-}

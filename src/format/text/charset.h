@@ -31,6 +31,5 @@ struct slice utf8_fold(struct arena *arena, struct slice text);
  * releases what it allocates. */
 bool utf8_contains(struct arena *arena, struct slice text, struct slice folded_needle);
 
-/* Both cut UTF-8 between characters. */
+/* Returns at most the first `count` characters of UTF-8 text. */
 struct slice first_characters(struct slice text, uint64_t count);
-struct slice first_bytes(struct slice text, size_t len);

@@ -150,7 +150,7 @@ static struct log_notice notice_of(struct arena *arena, const struct queue_item 
 	const struct slice envid = smtp_parameter_value(item->envelope.parameters, SLICE("ENVID"));
 	const struct slice fields[] = {slice_from_cstr(uuid_text(arena, item->id)), message_id,
 		xtext_decode(arena, envid), item->envelope.sender, one->original, one->address,
-		one->status, first_bytes(one->reply, REPLY_MAX), one->peer};
+		one->status, slice_truncate_utf8(one->reply, REPLY_MAX), one->peer};
 	struct buf detail = buf_in(arena);
 	for (size_t i = 0; i < ARRAY_SIZE(fields); i++)
 		buf_slice(&detail, fields[i]);

@@ -165,8 +165,9 @@ static void take_from_original(struct arena *arena, struct mdn *mdn, struct slic
 		struct buf subject = buf_in(arena);
 		buf_append(&subject, SLICE("Receipt: "));
 		if (header_find(header, SLICE("Subject"), &field))
-			buf_append(&subject, first_bytes(encoded_words_decode(arena, field.value),
-						     MDN_VALUE_MAX));
+			buf_append(&subject,
+				slice_truncate_utf8(
+					encoded_words_decode(arena, field.value), MDN_VALUE_MAX));
 		mdn->subject = slice_trim(buf_as_slice(&subject));
 	}
 	if (!mdn->text.ptr)

@@ -62,7 +62,7 @@ static void add_name(struct words *words, const char *parameter, struct slice na
 		return;
 	const bool is_split = name.len > PIECE_BYTES;
 	for (unsigned number = 0; name.len; number++) {
-		struct slice piece = first_bytes(name, PIECE_BYTES);
+		struct slice piece = slice_truncate_utf8(name, PIECE_BYTES);
 		struct buf word = buf_in(words->arena);
 		name = slice_from(name, piece.len);
 		buf_printf(&word, "%s*", parameter);
@@ -212,7 +212,7 @@ void draft_repair_attachment(json_t *part)
 	if (slice_find_char(type, ';') == type.len && is_unfit(part, "type", is_leaf_type))
 		jmap_put(part, "type", json_string("application/octet-stream"));
 	if (name.len > NAME_BYTES_MAX)
-		jmap_put(part, "name", jmap_text(first_bytes(name, NAME_BYTES_MAX)));
+		jmap_put(part, "name", jmap_text(slice_truncate_utf8(name, NAME_BYTES_MAX)));
 	for (size_t i = 0; i < json_array_size(tags); i++) {
 		struct slice tag = json_slice(json_array_get(tags, i));
 		if (tag.ptr && slice_find_char(tag, '\n') == tag.len && !draft_is_language(tag)) {
