@@ -60,7 +60,7 @@ static void plan_keeping(struct arena *arena, struct keepings *all, struct rule_
 	*ARENA_PUSH(arena, batch->recipients, batch->count) = recipient;
 }
 
-static struct error *keep_all(struct op *op, const struct delivery_service *service,
+static struct error *store_in_repositories(struct op *op, const struct delivery_service *service,
 	struct queue_item *item, const struct rule_decision *decisions, struct slice content)
 {
 	struct keepings all = {0};
@@ -108,7 +108,7 @@ static struct error *carry_out(struct op *op, const struct delivery_service *ser
 		.id = item->id,
 		.name = name_of_results(&op->arena, item),
 		.is_about_results = true};
-	TRY(keep_all(op, service, item, decisions, content));
+	TRY(store_in_repositories(op, service, item, decisions, content));
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		struct queue_recipient *one = &item->recipients[i];
 		notifier_send(op, &notifier, &decisions[i], item->envelope.flags, one->parameters);

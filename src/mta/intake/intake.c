@@ -116,10 +116,16 @@ static void defer_after(
 
 /* ---- Repositories ---- */
 
-static struct rule_storing storing_of(const struct addressee *addressee, bool is_extra)
+/* A rule can store a mail in a repository for two purposes. */
+enum storing_kind {
+	STORE_COPY,    /* as an additional copy (`stored_copy`); the addressee stays open */
+	STORE_INSTEAD, /* in place of the delivery (`stored`), which is the addressee's outcome */
+};
+
+static struct rule_storing storing_of(const struct addressee *addressee, enum storing_kind kind)
 {
 	const struct rule_decision *decision = &addressee->decision;
-	if (!is_extra)
+	if (kind == STORE_INSTEAD)
 		return decision->stored;
 	bool is_there = slice_equal(decision->stored_copy.repository, decision->stored.repository);
 	return is_there ? (struct rule_storing){0} : decision->stored_copy;
@@ -127,11 +133,11 @@ static struct rule_storing storing_of(const struct addressee *addressee, bool is
 
 /* Stores the mail once for all open addressees from index `first` on that have the same repository
  * and reason as the first. */
-static void keep_group(struct processing *p, size_t first, bool is_extra, bool *is_done)
+static void store_group(struct processing *p, size_t first, enum storing_kind kind, bool *is_done)
 {
 	struct plan *plan = &p->plan;
 	struct arena *arena = &plan->op->arena;
-	const struct rule_storing model = storing_of(&plan->addressees[first], is_extra);
+	const struct rule_storing model = storing_of(&plan->addressees[first], kind);
 	struct delivery_recipient *recipients =
 		ARENA_ARRAY(arena, struct delivery_recipient, plan->count);
 	struct addressee **members = ARENA_ARRAY(arena, struct addressee *, plan->count);
@@ -139,8 +145,8 @@ static void keep_group(struct processing *p, size_t first, bool is_extra, bool *
 	for (size_t i = first; i < plan->count; i++) {
 		struct addressee *one = &plan->addressees[i];
 		if (!is_open(one) ||
-			!slice_equal(storing_of(one, is_extra).repository, model.repository) ||
-			!slice_equal(storing_of(one, is_extra).reason, model.reason))
+			!slice_equal(storing_of(one, kind).repository, model.repository) ||
+			!slice_equal(storing_of(one, kind).reason, model.reason))
 			continue;
 		is_done[i] = true;
 		members[count] = one;
@@ -152,24 +158,22 @@ static void keep_group(struct processing *p, size_t first, bool is_extra, bool *
 	for (size_t i = 0; i < count; i++) {
 		if (err && is_open(members[i])) {
 			defer_after(p, members[i], err, "store the message in a repository");
-		} else if (!err && !is_extra) {
+		} else if (!err && kind == STORE_INSTEAD) {
 			members[i]->outcome.kind = OUTCOME_KEPT;
 			members[i]->outcome.name = arena_dup(arena, model.repository);
 		}
 	}
 }
 
-/* Stores the mail in the repositories that the decisions name. With `is_extra`, it stores the
- * additional copies (`stored_copy`), and the addressees stay open. Otherwise it stores the mail in
- * place of a delivery (`stored`), which is the addressees' outcome. */
-static void keep_all(struct processing *p, bool is_extra)
+/* Stores the mail in the repositories that the decisions name. */
+static void store_in_repositories(struct processing *p, enum storing_kind kind)
 {
 	struct plan *plan = &p->plan;
 	bool *is_done = ARENA_ARRAY(&plan->op->arena, bool, plan->count + 1);
 	for (size_t i = 0; i < plan->count; i++)
 		if (!is_done[i] && is_open(&plan->addressees[i]) &&
-			storing_of(&plan->addressees[i], is_extra).repository.len)
-			keep_group(p, i, is_extra, is_done);
+			storing_of(&plan->addressees[i], kind).repository.len)
+			store_group(p, i, kind, is_done);
 }
 
 /* ---- Legal holds ---- */
@@ -462,9 +466,8 @@ static void record_sent_afterwards(const struct plan *plan)
  * 2. A rule's deferral defers all addressees of its reply, which the later steps then skip.
  * 3. Copies are stored for the legal holds of users who forward the mail, and of a bounce of
  *    forwarded mail. A failure defers the reply, here and in the next step.
- * 4. keep_all() stores the mail in repositories, in two calls. The first stores the additional
- *    copies, and leaves the addressees open. The second stores the mail in place of a delivery,
- *    which gives addressees their outcome, so after it they would get no additional copy.
+ * 4. The mail is stored in repositories. The additional copies go first, because an addressee
+ *    whose mail is stored in place of a delivery has its outcome, and would get no copy.
  * 5. The event `sent` is committed, so that no crash after a delivery can lose it.
  * 6. The addressees of each reply are delivered or queued. Copies go first, so that a failed copy
  *    can still defer the mail before a recipient has it.
@@ -492,8 +495,8 @@ static struct intake_result process(
 			defer_reply(&p, one, NULL, one->decision.reply);
 	keep_for_holds(&p);
 	keep_late_bounces(&p);
-	keep_all(&p, true);
-	keep_all(&p, false);
+	store_in_repositories(&p, STORE_COPY);
+	store_in_repositories(&p, STORE_INSTEAD);
 	const bool has_sent_event = record_sent_ahead(plan);
 	for (size_t i = 0; i < reply_count; i++)
 		deliver_reply(&p, p.sorted + p.starts[i], p.starts[i + 1] - p.starts[i]);

@@ -133,8 +133,8 @@ struct error *queue_release_inherited(struct op *op, struct queue *queue)
 {
 	struct clone_state state;
 	TRY(clone_state_get(op, queue->engine, &state));
-	if (state.copy || state.duties & RECOVERY_HOLD_QUEUE ||
-		!(state.duties & RECOVERY_RELEASE_INHERITED))
+	if (state.copy || state.pending_steps & RECOVERY_HOLD_QUEUE ||
+		!(state.pending_steps & RECOVERY_RELEASE_INHERITED))
 		return NULL;
 	TRY(queue_release_restored(op, queue));
 	return clone_state_change_recovery_steps(op, queue->engine, 0, RECOVERY_RELEASE_INHERITED);

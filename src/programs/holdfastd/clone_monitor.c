@@ -108,13 +108,13 @@ static void record_evidence(struct arena *arena, struct clone_state *state, cons
 {
 	const struct startup_evidence *found = context;
 	const bool was_known =
-		state->sign ||
+		state->evidence ||
 		(found->behind_version && found->behind_version == state->behind_version);
 	if (shows_rollback(found) && !was_known)
-		state->duties |= RECOVERY_RENEW_UIDVALIDITY | RECOVERY_HOLD_QUEUE;
+		state->pending_steps |= RECOVERY_RENEW_UIDVALIDITY | RECOVERY_HOLD_QUEUE;
 
-	if (!state->sign)
-		state->sign = (uint8_t)found->in_bucket;
+	if (!state->evidence)
+		state->evidence = (uint8_t)found->in_bucket;
 	if (found->behind_version)
 		state->behind_version = found->behind_version;
 
@@ -167,7 +167,7 @@ static struct error *read_clone_state(struct op *op, void *context)
 	const char *finding = clone_state_finding(&op->arena, &state);
 	if (finding)
 		log_warn(op, "store-not-current", FIELD_TEXT("problem", finding));
-	return state.duties & RECOVERY_RENEW_UIDVALIDITY
+	return state.pending_steps & RECOVERY_RENEW_UIDVALIDITY
 		       ? recovery_renew_uidvalidity(op, storage, opening->is_told_to_stop)
 		       : NULL;
 }
@@ -239,13 +239,13 @@ static struct error *report_held(struct op *op, void *context, uint64_t *ret_pau
 	*ret_pause_ns = RETRY_NS;
 	TRY(clone_state_get(op, monitor->token.engine, &state));
 	/* This node was running already when the step became due. */
-	if (state.duties & (RECOVERY_HOLD_QUEUE | RECOVERY_HOLD_INHERITED))
+	if (state.pending_steps & (RECOVERY_HOLD_QUEUE | RECOVERY_HOLD_INHERITED))
 		return recovery_hold_queue(op, monitor->storage, monitor->queue);
 	/* The take-over was made offline, or was interrupted. */
-	if (state.duties & RECOVERY_RELEASE_INHERITED)
+	if (state.pending_steps & RECOVERY_RELEASE_INHERITED)
 		TRY(queue_release_inherited(op, monitor->queue));
 
-	if (state.duties & RECOVERY_REPORT_HELD) {
+	if (state.pending_steps & RECOVERY_REPORT_HELD) {
 		TRY(find_held(op, monitor, &found));
 		/* A search can miss mail that the queue is rescheduling, as it does after a start.
 		 * So only a second empty search ends the finding for good. */

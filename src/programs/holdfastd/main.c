@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "admin/system/admin_config.h"
-#include "programs/holdfastd/advice.h"
+#include "programs/holdfastd/config_warnings.h"
 #include "base/crash.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/listeners.h"
@@ -130,8 +130,8 @@ static int complain(struct op *op, const struct error *err)
 /* Reports settings that are valid but doubtful. */
 static void advise(struct op *op, const struct config *config, bool is_starting)
 {
-	const char *lines[ADVICE_MAX];
-	size_t count = advice_on(op, config, lines);
+	const char *lines[CONFIG_WARNINGS_MAX];
+	size_t count = config_warnings(op, config, lines);
 	const char *busy = is_starting ? NULL : preflight_busy_port(op, config);
 	if (busy)
 		fprintf(stderr, "warning: %s\n", busy);

@@ -1,23 +1,23 @@
 holdfastd_sources = files(
-  'advice.c',
-  'agreement.c',
   'blank_store.c',
   'clone_monitor.c',
+  'cluster_settings.c',
+  'config_warnings.c',
   'cut_off.c',
+  'disabled_safeguards.c',
   'dns_watch.c',
   'file_reload.c',
   'file_settings.c',
   'health_notice.c',
+  'heartbeat.c',
   'ldap_watch.c',
   'listed_domains.c',
   'mail_probe.c',
   'maildrop_worker.c',
   'main.c',
-  'neighbours.c',
   'notify.c',
   'pop3_profile.c',
   'preflight.c',
-  'promises.c',
   'ring_watch.c',
   'sending.c',
   'server.c',
@@ -28,5 +28,5 @@ holdfastd_sources = files(
 )
 
 unit_tests += {
-  'agreement': files('agreement_test.c', 'agreement.c', 'neighbours.c'),
+  'cluster_settings': files('cluster_settings_test.c', 'cluster_settings.c', 'heartbeat.c'),
 }

@@ -18,7 +18,7 @@
 #include "jobs/backup/mount_call.h"
 #include "jobs/backup/settings.h"
 #include "mail/store/account/known_damage.h"
-#include "programs/holdfastd/advice.h"
+#include "programs/holdfastd/config_warnings.h"
 #include "programs/holdfastd/blank_store.h"
 #include "programs/holdfastd/cut_off.h"
 #include "programs/holdfastd/dns_watch.h"
@@ -26,7 +26,7 @@
 #include "programs/holdfastd/health_notice.h"
 #include "programs/holdfastd/listed_domains.h"
 #include "programs/holdfastd/mail_probe.h"
-#include "programs/holdfastd/promises.h"
+#include "programs/holdfastd/disabled_safeguards.h"
 #include "programs/holdfastd/ring_watch.h"
 #include "programs/holdfastd/sending.h"
 #include "net/certificate.h"
@@ -35,13 +35,13 @@
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/data_directory.h"
 #include "admin/admin_acme.h"
-#include "programs/holdfastd/agreement.h"
+#include "programs/holdfastd/cluster_settings.h"
 #include "programs/runtime/discovery.h"
 #include "programs/runtime/event_bus.h"
 #include "programs/holdfastd/ldap_watch.h"
 #include "programs/runtime/listeners.h"
 #include "programs/runtime/logins.h"
-#include "programs/holdfastd/neighbours.h"
+#include "programs/holdfastd/heartbeat.h"
 #include "programs/runtime/privileges.h"
 #include "programs/runtime/recovery_steps.h"
 #include "programs/runtime/search_index.h"
@@ -113,7 +113,7 @@ struct server {
 	struct clone_monitor clone_monitor;
 	struct sending sending;
 	struct bus *bus;
-	struct neighbours *neighbours;
+	struct heartbeat *heartbeat;
 	struct task_runner *tasks;
 	struct backup_watch *backup_watch;
 	struct periodic damage_watch;
@@ -374,7 +374,7 @@ static void find_certificate_faults(
 	struct op *op, const struct server *server, struct health_report *report)
 {
 	const uint64_t end_us = net_certificate_end_us(server->net);
-	const char *end = advice_on_end(&op->arena, end_us);
+	const char *end = describe_expiry(&op->arena, end_us);
 	if (end)
 		health_report_add_as(report, HEALTH_SERVICE,
 			HEALTH_IS_LOCAL | (end_us <= clock_realtime_us() ? HEALTH_IS_OUTAGE : 0),
@@ -553,7 +553,7 @@ static struct error *open_storage(struct op *op, struct server *server, const st
 		.version = program_version,
 		.engine = storage_engine_name(),
 		.durability = storage_durability(&server->storage),
-		.promises_off = promises_switched_off,
+		.promises_off = disabled_safeguards_describe,
 		.describe_filtering = sending_describe_filtering,
 		.has_levels = server->storage.cluster != NULL,
 		.is_ready = is_ready,
@@ -587,7 +587,7 @@ static struct slice name_followers(struct op *op, struct server *server)
 	return buf_as_slice(&names);
 }
 
-static struct error *meet_neighbours(struct op *op, struct server *server)
+static struct error *start_heartbeat(struct op *op, struct server *server)
 {
 	struct utsname system = {0};
 	(void)uname(&system); /* fails only for a bad pointer */
@@ -597,12 +597,12 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 		.version = slice_from_cstr(program_version),
 		.started_us = clock_realtime_us(),
 		.followers = name_followers(op, server),
-		.settings = agreement_describe(&server->lifetime.arena, &server->clients,
+		.settings = cluster_settings_describe(&server->lifetime.arena, &server->clients,
 			storage_durability(&server->storage))};
 	TRY(data_directory_node_id(op, &server->data, &node.id));
-	server->neighbours = neighbours_start(
+	server->heartbeat = heartbeat_start(
 		server->storage.mails, server->bus, logins_backend(server->logins), &node);
-	neighbours_count_queue(server->neighbours, outbound_queue(server->sending.outbound));
+	heartbeat_count_queue(server->heartbeat, outbound_queue(server->sending.outbound));
 	if (app_config.role == ROLE_FRONT)
 		task_runner_abstain();
 	task_move_content_set_stores(&(struct content_move){server->storage.content.fallback,
@@ -632,7 +632,7 @@ static struct error *refresh_damage(struct op *op, void *engine, uint64_t *ret_p
 
 static struct error *begin_serving(struct op *op, struct server *server)
 {
-	TRY(meet_neighbours(op, server));
+	TRY(start_heartbeat(op, server));
 	periodic_start(&server->damage_watch, "damage-watch", DAMAGE_REFRESH_NS, refresh_damage,
 		server->storage.engine);
 	listed_domains_create(server->storage.accounts);
@@ -765,7 +765,7 @@ void server_stop(struct server *server)
 	acme_server_free(server->acme);
 	jmap_pusher_stop(server->jmap.pusher);
 	catalogs_free(server->jmap.catalogs);
-	neighbours_count_queue(server->neighbours, NULL);
+	heartbeat_count_queue(server->heartbeat, NULL);
 	periodic_stop(&server->damage_watch);
 	clone_monitor_stop(&server->clone_monitor);
 	backup_watch_stop(server->backup_watch);
@@ -773,10 +773,10 @@ void server_stop(struct server *server)
 	sending_close(&server->sending);
 	recorder_stop();
 	bus_stop(server->bus);
-	neighbours_stop(server->neighbours);
+	heartbeat_stop(server->heartbeat);
 	storage_stop_working(&server->storage);
 	ring_watch_stop(server->ring_watch);
-	if (server->neighbours)
+	if (server->heartbeat)
 		sign_off(&server->storage);
 	logins_close(server->logins);
 	storage_close(&server->storage);

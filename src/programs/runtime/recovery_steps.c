@@ -28,7 +28,7 @@ static struct error *is_due(
 	if (err)
 		log_warn(&read, "standing-unchecked", FIELD_ERROR(&read, err));
 
-	*ret_is = state.duties & step;
+	*ret_is = state.pending_steps & step;
 	return *ret_is || !storage->postgresql || step == RECOVERY_HOLD_INHERITED
 		       ? NULL
 		       : postgresql_recovery_step_is_due(

@@ -237,16 +237,16 @@ const char *clone_state_stops_removals(struct arena *arena, const struct clone_s
 			state->copy == COPY_KNOWN ? "holds the queued mail that it has inherited, "
 						    "makes no backups to the original's destination"
 						  : "does not prune the original's backup");
-	if (!state->sign)
+	if (!state->evidence)
 		return NULL;
 	return arena_printf(arena,
 		"%s, so removals from the bucket and the backup's pruning are paused; stop every "
 		"other copy, and run " STORE_TAKE_OVER " on the store that stays%s",
-		state->sign == EVIDENCE_FOREIGN_TOKEN
+		state->evidence == EVIDENCE_FOREIGN_TOKEN
 			? "the bucket has a token that this store does not remember: a clone has "
 			  "run, or this store was rolled back"
 			: "a clone of this store has left a note in the bucket",
-		state->sign == EVIDENCE_FOREIGN_TOKEN
+		state->evidence == EVIDENCE_FOREIGN_TOKEN
 			? clone_state_renewal_advice(was_renewed_at_this_token(state))
 			: "");
 }
@@ -283,9 +283,9 @@ static void become_copy(struct arena *arena, struct clone_state *state, const vo
 {
 	state->copy = COPY_KNOWN;
 	state->reason = slice_from_cstr(reason);
-	state->duties |= RECOVERY_HOLD_INHERITED;
-	if (!(state->duties & RECOVERY_REPORT_HELD))
-		state->duties |= RECOVERY_RELEASE_INHERITED;
+	state->pending_steps |= RECOVERY_HOLD_INHERITED;
+	if (!(state->pending_steps & RECOVERY_REPORT_HELD))
+		state->pending_steps |= RECOVERY_RELEASE_INHERITED;
 	disown_destinations(arena, state, NULL);
 }
 
@@ -327,8 +327,8 @@ struct error *clone_state_mark_imported(struct op *op, struct engine *engine, bo
 static void request_counter_jump(
 	struct arena *arena, struct clone_state *state, const void *context)
 {
-	if (!state->leap)
-		state->leap = JUMP_AFTER_LOSS;
+	if (!state->pending_jump)
+		state->pending_jump = JUMP_AFTER_LOSS;
 }
 
 struct error *clone_state_request_counter_jump(struct op *op, struct engine *engine)
@@ -358,10 +358,10 @@ struct error *clone_state_record_renewal(struct op *op, struct engine *engine)
 static void become_current(struct arena *arena, struct clone_state *state, const void *context)
 {
 	state->copy = COPY_NONE;
-	state->duties &= (uint8_t)~RECOVERY_HOLD_INHERITED;
+	state->pending_steps &= (uint8_t)~RECOVERY_HOLD_INHERITED;
 	state->reason = state->destinations = SLICE_NONE;
-	state->sign = EVIDENCE_NONE;
-	state->leap = JUMP_AFTER_TAKE_OVER;
+	state->evidence = EVIDENCE_NONE;
+	state->pending_jump = JUMP_AFTER_TAKE_OVER;
 }
 
 /* The counter jump is requested before the import's mark is cleared. Otherwise an imported store
@@ -402,7 +402,7 @@ static void change_recovery_steps(
 	struct arena *arena, struct clone_state *state, const void *context)
 {
 	const struct steps_change *change = context;
-	state->duties = (uint8_t)((state->duties | change->added) & ~change->done);
+	state->pending_steps = (uint8_t)((state->pending_steps | change->added) & ~change->done);
 }
 
 struct error *clone_state_change_recovery_steps(

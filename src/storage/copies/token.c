@@ -102,7 +102,7 @@ static struct error *remove_outdated(
 {
 	for (size_t i = 0; i < listing->count; i++) {
 		const struct marker *marker = &listing->markers[i];
-		if (marker->count < (marker->nonce ? state->count : state->notes_from))
+		if (marker->count < (marker->nonce ? state->count : state->markers_from))
 			TRY(listing->token->markers->remove(
 				op, marker->bucket, arena_cstr(&op->arena, marker->name)));
 	}
@@ -121,7 +121,7 @@ static uint64_t site_changed_us(const struct marker_listing *listing)
 
 static bool must_jump(const struct marker_listing *listing, const struct clone_state *state)
 {
-	return state->leap || site_changed_us(listing) > state->site_since_us;
+	return state->pending_jump || site_changed_us(listing) > state->site_since_us;
 }
 
 static bool has_foreign_token(const struct marker_listing *listing, const struct clone_state *state)
@@ -137,13 +137,13 @@ static bool has_foreign_token(const struct marker_listing *listing, const struct
 static enum clone_evidence evidence_in(
 	const struct marker_listing *listing, const struct clone_state *state)
 {
-	if (clone_state_shares_bucket(state) || state->leap == JUMP_AFTER_TAKE_OVER)
+	if (clone_state_shares_bucket(state) || state->pending_jump == JUMP_AFTER_TAKE_OVER)
 		return EVIDENCE_NONE;
 	if (!must_jump(listing, state) && has_foreign_token(listing, state))
 		return EVIDENCE_FOREIGN_TOKEN;
 
 	for (size_t i = 0; i < listing->count; i++)
-		if (!listing->markers[i].nonce && listing->markers[i].count >= state->notes_from)
+		if (!listing->markers[i].nonce && listing->markers[i].count >= state->markers_from)
 			return EVIDENCE_CONFLICT_MARKER;
 	return EVIDENCE_NONE;
 }
@@ -179,7 +179,8 @@ struct error *token_require_no_clone(struct op *op, const struct token *token)
 	if (op->is_only_copy || token->periods_waited >= TOKEN_WAIT_PERIODS) {
 		TRY(list_markers(op, token, &listing));
 		TRY(clone_state_get(op, token->engine, &state));
-		const bool has_waited = !must_jump(&listing, &state) && state.leapt_to == last_jump;
+		const bool has_waited =
+			!must_jump(&listing, &state) && state.jumped_to == last_jump;
 		if ((has_waited || op->is_only_copy) && !evidence_in(&listing, &state))
 			return NULL;
 	}
@@ -191,8 +192,8 @@ struct error *token_require_no_clone(struct op *op, const struct token *token)
 
 static void record_evidence(struct arena *arena, struct clone_state *state, const void *listing)
 {
-	if (!state->sign)
-		state->sign = (uint8_t)evidence_in(listing, state);
+	if (!state->evidence)
+		state->evidence = (uint8_t)evidence_in(listing, state);
 }
 
 struct advance {
@@ -211,11 +212,11 @@ static void advance(struct arena *arena, struct clone_state *state, const void *
 	if (!must_jump(from->listing, state))
 		return;
 
-	state->leapt_to = state->count =
+	state->jumped_to = state->count =
 		MAX_OF(state->count, from->listing->highest) + COUNTER_JUMP;
-	if (state->leap == JUMP_AFTER_TAKE_OVER)
-		state->notes_from = state->count;
-	state->leap = JUMP_NONE;
+	if (state->pending_jump == JUMP_AFTER_TAKE_OVER)
+		state->markers_from = state->count;
+	state->pending_jump = JUMP_NONE;
 	state->site_since_us = MAX_OF(state->site_since_us, site_changed_us(from->listing));
 }
 
@@ -226,8 +227,8 @@ static struct error *publish_token(
 {
 	const struct token *token = listing->token;
 	struct error *err = publish(op, listing, state->count, state->nonce);
-	if (err &&
-		(token->periods_waited < TOKEN_WAIT_PERIODS || token->last_jump != state->leapt_to))
+	if (err && (token->periods_waited < TOKEN_WAIT_PERIODS ||
+			   token->last_jump != state->jumped_to))
 		health_record(&token_is_refused, op, err);
 	return err;
 }
@@ -249,9 +250,9 @@ static struct error *end_period(struct op *op, struct token *token,
 		TRY(publish_token(op, listing, &state));
 	}
 
-	if (token->last_jump != state.leapt_to)
+	if (token->last_jump != state.jumped_to)
 		token->periods_waited = 0;
-	token->last_jump = state.leapt_to;
+	token->last_jump = state.jumped_to;
 	token->last_count = state.count;
 	token->periods_waited += token->periods_waited < TOKEN_WAIT_PERIODS;
 	return NULL;
@@ -266,7 +267,7 @@ static struct error *run_round(struct op *op, struct token *token, bool ends_per
 
 	if (clone_state_shares_bucket(&state))
 		return NULL;
-	if (state.sign)
+	if (state.evidence)
 		return has_foreign_token(&listing, &state)
 			       ? publish(op, &listing, listing.highest, 0)
 			       : NULL;

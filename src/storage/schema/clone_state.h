@@ -21,21 +21,21 @@ enum recovery_step {
 
 struct clone_state {
 	uint64_t revision;
-	uint8_t duties;    /* the pending steps, a set of enum recovery_step */
-	struct slice name; /* the last explicit server.name of an embedded store */
+	uint8_t pending_steps; /* a set of enum recovery_step */
+	struct slice name;     /* the last explicit server.name of an embedded store */
 
 	uint8_t copy;              /* enum copy_certainty */
 	struct slice reason;       /* why the store counts as a copy */
 	struct slice destinations; /* varint-counted: the backup destinations that the copy owns */
 
-	uint8_t sign; /* enum clone_evidence */
+	uint8_t evidence; /* enum clone_evidence */
 	/* The version of the backup's state row when a later run was found. */
 	uint64_t behind_version;
 
 	uint64_t count, nonce;  /* the token; 0: there is none yet */
-	uint8_t leap;           /* enum counter_jump: why a jump is pending */
-	uint64_t leapt_to;      /* the counter after the last jump */
-	uint64_t notes_from;    /* conflict markers with a lower counter are ignored */
+	uint8_t pending_jump;   /* enum counter_jump: why a jump is pending */
+	uint64_t jumped_to;     /* the counter after the last jump */
+	uint64_t markers_from;  /* conflict markers with a lower counter are ignored */
 	uint64_t site_since_us; /* the data centre's last change of state that caused a jump */
 
 	/* When every UIDVALIDITY was last renewed, and the token's count then. Feature level 8. */

@@ -67,9 +67,10 @@ void pool_close(struct pool *pool);
 
 enum pool_effect {
 	POOL_READ,
-	POOL_READ_WITH_MODE, /* changes nothing, but gets the mode parameter (see below) */
-	POOL_CONFIRM,        /* like POOL_READ_WITH_MODE, and waits for a synchronous standby */
-	POOL_WRITE, /* writes, and waits like POOL_CONFIRM; only this can end in ERR_UNCERTAIN */
+	/* The statement can confirm, so it takes the mode parameter, but this call only reads. */
+	POOL_READ_UNCONFIRMED,
+	POOL_CONFIRM, /* changes nothing, but waits for a synchronous standby */
+	POOL_WRITE,   /* writes, and waits like POOL_CONFIRM; only this can end in ERR_UNCERTAIN */
 };
 
 struct pool_request {

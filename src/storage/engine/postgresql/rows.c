@@ -41,7 +41,7 @@ static struct error *read_range(
 			pg_bigint(&op->arena, MIN_OF((uint64_t)range->limit, (uint64_t)INT64_MAX)),
 			pg_boolean(range->is_backwards),
 			pg_boolean(range->wants_values)},
-		8, range->lock.ptr ? POOL_CONFIRM : POOL_READ_WITH_MODE, "holdfast.scan"};
+		8, range->lock.ptr ? POOL_CONFIRM : POOL_READ_UNCONFIRMED, "holdfast.scan"};
 	TRY(pool_run(op, pool, &request));
 	ret_rows->count = request.row_count;
 	ret_rows->rows = ARENA_ARRAY(&op->arena, struct engine_row, request.row_count + 1);

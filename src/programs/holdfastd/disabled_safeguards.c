@@ -1,4 +1,4 @@
-#include "programs/holdfastd/promises.h"
+#include "programs/holdfastd/disabled_safeguards.h"
 
 #include "base/buf.h"
 #include "jobs/backup/settings.h"
@@ -7,7 +7,7 @@
 #include "programs/runtime/storage.h"
 #include "programs/runtime/storage_monitor.h"
 
-const char *promises_switched_off(struct arena *arena)
+const char *disabled_safeguards_describe(struct arena *arena)
 {
 	const bool is_cluster = strcmp(storage_engine_name(), "rocksdb") != 0;
 	const struct {

@@ -4,8 +4,8 @@
 
 #include "base/clock.h"
 #include "base/health.h"
-#include "programs/holdfastd/agreement.h"
-#include "programs/holdfastd/neighbours.h"
+#include "programs/holdfastd/cluster_settings.h"
+#include "programs/holdfastd/heartbeat.h"
 #include "storage/bus/local.h"
 #include "storage/commit/commit_private.h"
 #include "testing/engine_fault.h"
@@ -25,7 +25,8 @@ static struct sweep_share share_with(struct node_info other)
 	nodes[0] = other;
 	roster_update(&roster, &self, nodes, 2, 6 * NS_PER_S);
 
-	const struct sweep_share share = agreement_share_sweep(&op, &self, nodes, 2, &roster);
+	const struct sweep_share share =
+		cluster_settings_share_sweep(&op, &self, nodes, 2, &roster);
 	roster_done(&roster);
 	return share;
 }
@@ -87,7 +88,7 @@ static void a_node_keeps_the_markers_until_it_has_read_the_others(void **state)
 	struct bus *bus = bus_local_new(local_hub_new(10));
 
 	const struct node_info self = {.started_us = clock_realtime_us()};
-	neighbours_stop(neighbours_start(w.store, bus, NULL, &self));
+	heartbeat_stop(heartbeat_start(w.store, bus, NULL, &self));
 	assert_true(w.store->commit->sweep.wanted.keeps_markers);
 	bus_close(bus);
 	mail_world_close(&w);

@@ -1,4 +1,4 @@
-#include "programs/holdfastd/agreement.h"
+#include "programs/holdfastd/cluster_settings.h"
 
 #include "base/clock.h"
 #include "base/health.h"
@@ -52,7 +52,7 @@ static const char *backup_destination(struct arena *arena)
 }
 
 /* A front node makes no backups, and a worker has no clients. */
-struct node_settings agreement_describe(
+struct node_settings cluster_settings_describe(
 	struct arena *arena, const struct client_setup *clients, const char *durability)
 {
 	const struct slice mode = slice_from_cstr(durability);
@@ -110,7 +110,7 @@ static bool is_heard_since_start(const struct node_info *self, const struct node
 	return other->seen_us >= self->started_us || self->started_us > clock_realtime_us();
 }
 
-void agreement_check(
+void cluster_settings_check(
 	struct op *op, const struct node_info *self, const struct node_info *nodes, size_t count)
 {
 	const struct node_settings *own = &self->settings;
@@ -168,7 +168,7 @@ static bool lacks_follower(const struct node_info *node, const struct node_info 
 	return false;
 }
 
-struct sweep_share agreement_share_sweep(struct op *op, const struct node_info *self,
+struct sweep_share cluster_settings_share_sweep(struct op *op, const struct node_info *self,
 	const struct node_info *nodes, size_t count, const struct roster *roster)
 {
 	struct sweep_share share = {roster->index, roster->live, roster->fingerprint};

@@ -1,4 +1,4 @@
-#include "programs/holdfastd/advice.h"
+#include "programs/holdfastd/config_warnings.h"
 
 #include <unistd.h>
 
@@ -7,7 +7,7 @@
 #include "storage/consistency/levels.h"
 #include "net/net.h"
 
-const char *advice_on_end(struct arena *arena, uint64_t end_us)
+const char *describe_expiry(struct arena *arena, uint64_t end_us)
 {
 	uint64_t now_us = clock_realtime_us();
 	if (!end_us)
@@ -24,7 +24,7 @@ static const char *on_certificates(struct op *op, const struct config *config)
 	if (access(config_value(config, "tls.certificate"), F_OK) != 0 ||
 		net_check_certificates(op, &end_us))
 		return NULL;
-	const char *end = advice_on_end(&op->arena, end_us);
+	const char *end = describe_expiry(&op->arena, end_us);
 	return end ? arena_printf(&op->arena, "tls.certificate %s", end) : NULL;
 }
 
@@ -148,7 +148,8 @@ static const char *on_null(struct op *op, const struct config *config)
 		search.setting);
 }
 
-size_t advice_on(struct op *op, const struct config *config, const char *ret_lines[ADVICE_MAX])
+size_t config_warnings(
+	struct op *op, const struct config *config, const char *ret_lines[CONFIG_WARNINGS_MAX])
 {
 	static const char *const for_signing_in[] = {
 		"submission.listen", "imap.listen", "pop3.listen"};

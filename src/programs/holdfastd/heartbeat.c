@@ -4,12 +4,12 @@
  * with one, and a gap in the notifications causes one at once. So a lost notification delays an
  * update, but does not lose it. */
 
-#include "programs/holdfastd/neighbours.h"
+#include "programs/holdfastd/heartbeat.h"
 
 #include <stdlib.h>
 
 #include "base/periodic.h"
-#include "programs/holdfastd/agreement.h"
+#include "programs/holdfastd/cluster_settings.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/storage.h"
 #include "base/clock.h"
@@ -56,7 +56,7 @@ HEALTH_SIGNAL(ended_health, HEALTH_NODES, 10,
  * far. */
 #define REVOCATION_LATE_US (10 * US_PER_S)
 
-struct neighbours {
+struct heartbeat {
 	struct mail_store *store;
 	struct bus *bus;
 	const struct auth_backend *auth;
@@ -84,12 +84,12 @@ struct seen {
 
 /* Records the account's MODSEQ. Returns true if it has changed since the last poll, or this is the
  * first poll. */
-static bool has_moved(struct neighbours *neighbours, struct slice key, uint64_t modseq)
+static bool has_moved(struct heartbeat *heartbeat, struct slice key, uint64_t modseq)
 {
-	struct seen *seen = hash_map_find(&neighbours->seen, key);
+	struct seen *seen = hash_map_find(&heartbeat->seen, key);
 	if (!seen) {
 		seen = HEAP_NEW(struct seen);
-		hash_map_put(&neighbours->seen, key, seen);
+		hash_map_put(&heartbeat->seen, key, seen);
 	}
 	bool moved = seen->modseq != modseq;
 	*seen = (struct seen){.modseq = modseq, .is_watched = true};
@@ -99,23 +99,23 @@ static bool has_moved(struct neighbours *neighbours, struct slice key, uint64_t 
 /* Polls at most POLLED_TOGETHER accounts. Returns false, without waking any session, if one cannot
  * be read. */
 static bool poll_accounts(
-	struct neighbours *neighbours, const struct account_id *accounts, size_t count)
+	struct heartbeat *heartbeat, const struct account_id *accounts, size_t count)
 {
 	AUTO_OP(op, "poll");
 	uint64_t modseqs[POLLED_TOGETHER];
 	op.defers_takeover = true;
 	op.deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
 	struct error *err = commit_stored_modseqs(
-		&op, mail_store_commit(neighbours->store), accounts, count, modseqs);
+		&op, mail_store_commit(heartbeat->store), accounts, count, modseqs);
 	metric_add(&polls, (int64_t)count);
 	if (err) {
 		metric_add(&failures, 1);
-		neighbours->has_unpolled |= count == 1;
+		heartbeat->has_unpolled |= count == 1;
 		log_debug(&op, "poll-failed", FIELD_ERROR(&op, err));
 		return false;
 	}
 	for (size_t i = 0; i < count; i++)
-		if (has_moved(neighbours, ID_SLICE(accounts[i]), modseqs[i])) {
+		if (has_moved(heartbeat, ID_SLICE(accounts[i]), modseqs[i])) {
 			metric_add(&news, 1);
 			watch_wake(ID_SLICE(accounts[i]));
 		}
@@ -123,131 +123,128 @@ static bool poll_accounts(
 }
 
 /* Forgets the accounts that no session subscribes to any more. */
-static void forget_unwatched(struct neighbours *neighbours, struct arena *arena)
+static void forget_unwatched(struct heartbeat *heartbeat, struct arena *arena)
 {
-	struct slice *gone = ARENA_ARRAY(arena, struct slice, neighbours->seen.count + 1);
+	struct slice *gone = ARENA_ARRAY(arena, struct slice, heartbeat->seen.count + 1);
 	size_t count = 0;
 	struct hash_cursor cursor = {0};
 	struct slice key;
 	void *value;
-	while (hash_map_next(&neighbours->seen, &cursor, &key, &value)) {
+	while (hash_map_next(&heartbeat->seen, &cursor, &key, &value)) {
 		struct seen *seen = value;
 		if (!seen->is_watched)
 			gone[count++] = arena_dup(arena, key);
 		seen->is_watched = false;
 	}
 	for (size_t i = 0; i < count; i++)
-		free(hash_map_remove(&neighbours->seen, gone[i]));
+		free(hash_map_remove(&heartbeat->seen, gone[i]));
 }
 
 /* If the batch fails, polls its accounts singly, so that one unreadable account does not hide the
  * changes of the others. */
-static void poll_group(
-	struct neighbours *neighbours, const struct account_id *accounts, size_t count)
+static void poll_group(struct heartbeat *heartbeat, const struct account_id *accounts, size_t count)
 {
-	if (poll_accounts(neighbours, accounts, count) || count == 1)
+	if (poll_accounts(heartbeat, accounts, count) || count == 1)
 		return;
-	for (size_t i = 0; i < count && !neighbours->job.is_stopping; i++)
-		poll_accounts(neighbours, &accounts[i], 1);
+	for (size_t i = 0; i < count && !heartbeat->job.is_stopping; i++)
+		poll_accounts(heartbeat, &accounts[i], 1);
 }
 
-static void end_sessions(struct neighbours *neighbours);
+static void end_sessions(struct heartbeat *heartbeat);
 
-static void poll_all(struct neighbours *neighbours)
+static void poll_all(struct heartbeat *heartbeat)
 {
 	AUTO_OP(op, "poll");
 	struct slice *keys;
 	size_t key_count, count = 0;
-	neighbours->has_unpolled = false;
+	heartbeat->has_unpolled = false;
 	watch_keys(&op.arena, &keys, &key_count);
 	struct account_id *accounts = ARENA_ARRAY(&op.arena, struct account_id, key_count + 1);
 	for (size_t i = 0; i < key_count; i++)
 		count += uuid_from_slice(keys[i], &accounts[count].uuid);
-	for (size_t at = 0; at < count && !neighbours->job.is_stopping; at += POLLED_TOGETHER) {
-		poll_group(neighbours, &accounts[at], MIN_OF(count - at, (size_t)POLLED_TOGETHER));
+	for (size_t at = 0; at < count && !heartbeat->job.is_stopping; at += POLLED_TOGETHER) {
+		poll_group(heartbeat, &accounts[at], MIN_OF(count - at, (size_t)POLLED_TOGETHER));
 		/* A long round must not delay a revocation. */
-		if (clock_monotonic_ns() - neighbours->ended_ns >= app_config.poll_ms * NS_PER_MS)
-			end_sessions(neighbours);
+		if (clock_monotonic_ns() - heartbeat->ended_ns >= app_config.poll_ms * NS_PER_MS)
+			end_sessions(heartbeat);
 	}
-	forget_unwatched(neighbours, &op.arena);
+	forget_unwatched(heartbeat, &op.arena);
 }
 
 /* Tells the sweep which part of the dirty markers is this node's, and compares the settings. */
-static struct error *share_sweep(struct op *op, struct neighbours *neighbours)
+static struct error *share_sweep(struct op *op, struct heartbeat *heartbeat)
 {
-	struct engine *engine = mail_store_engine(neighbours->store);
-	struct roster *roster = &neighbours->roster;
+	struct engine *engine = mail_store_engine(heartbeat->store);
+	struct roster *roster = &heartbeat->roster;
 	struct node_info *nodes;
 	size_t count;
 	if (!engine->is_shared)
 		return NULL;
 	op->deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
 	TRY(node_list(op, engine, &nodes, &count));
-	agreement_check(op, &neighbours->node, nodes, count);
-	roster_update(roster, &neighbours->node, nodes, count, clock_monotonic_ns());
-	commit_share_sweep(mail_store_commit(neighbours->store),
-		agreement_share_sweep(op, &neighbours->node, nodes, count, roster));
+	cluster_settings_check(op, &heartbeat->node, nodes, count);
+	roster_update(roster, &heartbeat->node, nodes, count, clock_monotonic_ns());
+	commit_share_sweep(mail_store_commit(heartbeat->store),
+		cluster_settings_share_sweep(op, &heartbeat->node, nodes, count, roster));
 
 	bool has_unheard = false;
 	uint64_t lag_us;
 	for (size_t i = 0; i < count; i++)
 		has_unheard |= nodes[i].lacks_bus && roster_is_live(roster, nodes[i].id, &lag_us);
-	if (has_unheard != neighbours->has_unheard)
-		neighbours->has_missed = true;
-	neighbours->has_unheard = has_unheard;
+	if (has_unheard != heartbeat->has_unheard)
+		heartbeat->has_missed = true;
+	heartbeat->has_unheard = has_unheard;
 	return NULL;
 }
 
-void neighbours_count_queue(struct neighbours *neighbours, struct queue *queue)
+void heartbeat_count_queue(struct heartbeat *heartbeat, struct queue *queue)
 {
-	if (!neighbours)
+	if (!heartbeat)
 		return;
-	AUTO_LOCK(&neighbours->lock);
-	neighbours->queue = queue;
+	AUTO_LOCK(&heartbeat->lock);
+	heartbeat->queue = queue;
 }
 
-static uint64_t unreplicated_in_queue(struct neighbours *neighbours)
+static uint64_t unreplicated_in_queue(struct heartbeat *heartbeat)
 {
-	AUTO_LOCK(&neighbours->lock);
-	return neighbours->queue ? queue_count_unreplicated(neighbours->queue) : 0;
+	AUTO_LOCK(&heartbeat->lock);
+	return heartbeat->queue ? queue_count_unreplicated(heartbeat->queue) : 0;
 }
 
-static void announce(struct neighbours *neighbours)
+static void announce(struct heartbeat *heartbeat)
 {
 	AUTO_OP(op, "announce");
 	uint64_t now_ns = clock_monotonic_ns();
-	if (now_ns < neighbours->announce_ns)
+	if (now_ns < heartbeat->announce_ns)
 		return;
-	neighbours->announce_ns = now_ns + ANNOUNCE_EVERY_NS;
+	heartbeat->announce_ns = now_ns + ANNOUNCE_EVERY_NS;
 	op.deadline_ns = now_ns + POLL_TIMEOUT_NS;
 	const struct replication_backlog backlog =
-		commit_backlog(mail_store_commit(neighbours->store));
-	neighbours->node.replication_lag_us = backlog.lag_us;
-	neighbours->node.unreplicated_messages =
-		backlog.messages + unreplicated_in_queue(neighbours);
+		commit_backlog(mail_store_commit(heartbeat->store));
+	heartbeat->node.replication_lag_us = backlog.lag_us;
+	heartbeat->node.unreplicated_messages = backlog.messages + unreplicated_in_queue(heartbeat);
 	const bool collects =
 		app_config.role != ROLE_FRONT && !storage_gc_is_stuck && clock_is_trusted();
-	neighbours->node.collect_ms = collects ? storage_gc_interval_ms : 0;
-	neighbours->node.lacks_bus =
-		!neighbours->bus->reaches_others || !bus_is_live(neighbours->bus);
+	heartbeat->node.collect_ms = collects ? storage_gc_interval_ms : 0;
+	heartbeat->node.lacks_bus = !heartbeat->bus->reaches_others || !bus_is_live(heartbeat->bus);
 	struct error *err =
-		node_announce(&op, mail_store_engine(neighbours->store), &neighbours->node);
+		node_announce(&op, mail_store_engine(heartbeat->store), &heartbeat->node);
 	if (!err)
-		err = share_sweep(&op, neighbours);
+		err = share_sweep(&op, heartbeat);
 	health_record(&announce_health, &op, err);
 	if (err)
 		log_debug(&op, "announce-failed", FIELD_ERROR(&op, err));
 }
 
 /* Publishes new trace events. After a failure, the next call includes them again. */
-static struct error *publish_events(struct op *op, struct neighbours *neighbours)
+static struct error *publish_events(struct op *op, struct heartbeat *heartbeat)
 {
-	struct engine *engine = mail_store_engine(neighbours->store);
+	struct engine *engine = mail_store_engine(heartbeat->store);
 	if (!engine->is_shared)
 		return NULL;
 	op->deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
 	struct error *err = trail_publish(
-		op, engine, neighbours->node.id, neighbours->node.name, &neighbours->published);
+		op, engine, heartbeat->node.id, heartbeat->node.name, &heartbeat->published);
 	if (err)
 		log_debug(op, "steps-untold", FIELD_ERROR(op, err));
 	return err;
@@ -265,10 +262,10 @@ static struct error *unlock(
 }
 
 /* The sessions that began before `before_ns` end. Returns false if an unlock has failed. */
-static bool apply_request(struct op *op, const struct neighbours *neighbours,
+static bool apply_request(struct op *op, const struct heartbeat *heartbeat,
 	const struct ended_account *request, uint64_t before_ns)
 {
-	struct error *err = request->is_unlock ? unlock(op, neighbours->auth, request) : NULL;
+	struct error *err = request->is_unlock ? unlock(op, heartbeat->auth, request) : NULL;
 	if (err)
 		log_debug(op, "ended-unknown", FIELD_ERROR(op, err));
 	if (!request->is_unlock)
@@ -278,54 +275,54 @@ static bool apply_request(struct op *op, const struct neighbours *neighbours,
 
 /* The revocation was made before it was read, so every session that it must end began before now,
  * whatever the other node's clock says. */
-static struct error *apply_numbered(struct op *op, struct neighbours *neighbours)
+static struct error *apply_numbered(struct op *op, struct heartbeat *heartbeat)
 {
 	struct ended_account *ended;
 	size_t count;
 	TRY(node_take_ended(
-		op, mail_store_engine(neighbours->store), &neighbours->cursors, &ended, &count));
+		op, mail_store_engine(heartbeat->store), &heartbeat->cursors, &ended, &count));
 	const uint64_t now_ns = clock_monotonic_ns();
 	for (size_t i = 0; i < count; i++)
-		(void)apply_request(op, neighbours, &ended[i], now_ns);
+		(void)apply_request(op, heartbeat, &ended[i], now_ns);
 	return NULL;
 }
 
 /* Nodes write dated requests below feature level 9. */
-static struct error *apply_dated(struct op *op, struct neighbours *neighbours)
+static struct error *apply_dated(struct op *op, struct heartbeat *heartbeat)
 {
 	const uint64_t now_us = clock_realtime_us(), now_ns = clock_monotonic_ns();
 	struct ended_account *ended;
 	size_t count;
-	TRY(node_find_ended(op, mail_store_engine(neighbours->store),
-		neighbours->ended_us - REVOCATION_LATE_US, &ended, &count));
-	neighbours->ended_us = now_us;
+	TRY(node_find_ended(op, mail_store_engine(heartbeat->store),
+		heartbeat->ended_us - REVOCATION_LATE_US, &ended, &count));
+	heartbeat->ended_us = now_us;
 	for (size_t i = 0; i < count; i++) {
 		struct slice key = key_id_row(&op->arena, ended[i].is_unlock, ended[i].account);
 		void *applied = (void *)(uintptr_t)ended[i].at_us;
 		const uint64_t age_ns = (now_us - MIN_OF(ended[i].at_us, now_us)) * 1000;
 		/* Apply each revocation only once. If its node's clock is ahead, even sessions that
 		 * begin now would look older than it. */
-		if (hash_map_find(&neighbours->ended, key) != applied &&
-			apply_request(op, neighbours, &ended[i], now_ns - MIN_OF(age_ns, now_ns)))
-			hash_map_put(&neighbours->ended, key, applied);
+		if (hash_map_find(&heartbeat->ended, key) != applied &&
+			apply_request(op, heartbeat, &ended[i], now_ns - MIN_OF(age_ns, now_ns)))
+			hash_map_put(&heartbeat->ended, key, applied);
 	}
 	return NULL;
 }
 
 /* Ends the sessions of users whom another node has disabled, removed or given a new password, and
  * follows its unlocks. */
-static void end_sessions(struct neighbours *neighbours)
+static void end_sessions(struct heartbeat *heartbeat)
 {
 	AUTO_OP(op, "ended");
-	if (!mail_store_engine(neighbours->store)->is_shared)
+	if (!mail_store_engine(heartbeat->store)->is_shared)
 		return;
 	/* After an outage of the store there is more to read, so allow more time. */
-	const bool is_behind = clock_realtime_us() > neighbours->ended_us + NODE_ENDED_PERIOD_US;
+	const bool is_behind = clock_realtime_us() > heartbeat->ended_us + NODE_ENDED_PERIOD_US;
 	op.deadline_ns = clock_monotonic_ns() + (is_behind ? 10 : 1) * POLL_TIMEOUT_NS;
-	struct error *err = apply_numbered(&op, neighbours);
+	struct error *err = apply_numbered(&op, heartbeat);
 	if (!err)
-		err = apply_dated(&op, neighbours);
-	neighbours->ended_ns = clock_monotonic_ns();
+		err = apply_dated(&op, heartbeat);
+	heartbeat->ended_ns = clock_monotonic_ns();
 	health_record(&ended_health, &op, err);
 	if (err)
 		log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));
@@ -333,13 +330,13 @@ static void end_sessions(struct neighbours *neighbours)
 
 /* A node that starts has no sessions for the earlier revocations to end. After a failure, the first
  * poll applies them all, which only makes some clients reconnect. */
-static void skip_earlier_revocations(struct neighbours *neighbours)
+static void skip_earlier_revocations(struct heartbeat *heartbeat)
 {
 	AUTO_OP(op, "ended");
-	struct engine *engine = mail_store_engine(neighbours->store);
+	struct engine *engine = mail_store_engine(heartbeat->store);
 	op.deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
 	struct error *err =
-		engine->is_shared ? node_skip_ended(&op, engine, &neighbours->cursors) : NULL;
+		engine->is_shared ? node_skip_ended(&op, engine, &heartbeat->cursors) : NULL;
 	if (err)
 		log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));
 }
@@ -356,72 +353,72 @@ static void on_notification(void *context, const struct bus_notification *hint)
 
 static void on_gap(void *context)
 {
-	struct neighbours *neighbours = context;
-	neighbours->has_missed = true;
-	periodic_wake(&neighbours->job);
+	struct heartbeat *heartbeat = context;
+	heartbeat->has_missed = true;
+	periodic_wake(&heartbeat->job);
 }
 
 static void subscribe_on_bus(void *context, struct slice key, bool is_watched)
 {
-	struct neighbours *neighbours = context;
+	struct heartbeat *heartbeat = context;
 	struct account_id account;
 	if (!uuid_from_slice(key, &account.uuid))
 		return;
 	if (is_watched)
-		bus_watch(neighbours->bus, account);
+		bus_watch(heartbeat->bus, account);
 	else
-		bus_unwatch(neighbours->bus, account);
+		bus_unwatch(heartbeat->bus, account);
 }
 
 /* ---- The thread ---- */
 
-static uint64_t poll_interval_ms(const struct neighbours *neighbours)
+static uint64_t poll_interval_ms(const struct heartbeat *heartbeat)
 {
 	uint64_t interval_ms = app_config.bus_poll_ms;
-	if (!neighbours->bus->reaches_others || !bus_is_live(neighbours->bus))
+	if (!heartbeat->bus->reaches_others || !bus_is_live(heartbeat->bus))
 		return app_config.poll_ms;
 	/* Another data centre may have a bus of its own, and its rows may arrive after their
 	 * notification. A failed round may have been the one that follows lost notifications. */
 	if (!interval_ms)
-		interval_ms = !site_is_alone(mail_store_engine(neighbours->store)) ||
-					      neighbours->has_unpolled || neighbours->has_unheard
+		interval_ms = !site_is_alone(mail_store_engine(heartbeat->store)) ||
+					      heartbeat->has_unpolled || heartbeat->has_unheard
 				      ? WARY_POLL_MS
 				      : RARE_POLL_MS;
 	return MAX_OF(interval_ms, app_config.poll_ms);
 }
 
-static void poll_if_due(struct neighbours *neighbours)
+static void poll_if_due(struct heartbeat *heartbeat)
 {
-	bool has_missed = atomic_exchange(&neighbours->has_missed, false);
+	bool has_missed = atomic_exchange(&heartbeat->has_missed, false);
 	uint64_t now_ns = clock_monotonic_ns();
-	bool is_due = now_ns - neighbours->polled_ns >= poll_interval_ms(neighbours) * NS_PER_MS;
-	if (!mail_store_engine(neighbours->store)->is_shared || (!has_missed && !is_due))
+	bool is_due = now_ns - heartbeat->polled_ns >= poll_interval_ms(heartbeat) * NS_PER_MS;
+	if (!mail_store_engine(heartbeat->store)->is_shared || (!has_missed && !is_due))
 		return;
-	poll_all(neighbours);
-	neighbours->polled_ns = now_ns;
+	poll_all(heartbeat);
+	heartbeat->polled_ns = now_ns;
 }
 
-static struct error *exchange_changes(struct op *op, void *neighbours, uint64_t *ret_pause_ns)
+static struct error *exchange_changes(struct op *op, void *heartbeat, uint64_t *ret_pause_ns)
 {
-	announce(neighbours);
-	struct error *err = publish_events(op, neighbours);
-	end_sessions(neighbours);
-	poll_if_due(neighbours);
+	announce(heartbeat);
+	struct error *err = publish_events(op, heartbeat);
+	end_sessions(heartbeat);
+	poll_if_due(heartbeat);
 	*ret_pause_ns = app_config.poll_ms * NS_PER_MS;
 	/* An outage of the store shows in the heartbeat. */
 	return error_is_temporary(err) ? &periodic_not_due : err;
 }
 
-struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
+struct heartbeat *heartbeat_start(struct mail_store *store, struct bus *bus,
 	const struct auth_backend *auth, const struct node_info *node)
 {
-	struct neighbours *neighbours = HEAP_NEW(struct neighbours);
-	neighbours->store = store;
-	neighbours->bus = bus;
-	neighbours->auth = auth;
-	op_init(&neighbours->node_op, "node");
-	struct arena *arena = &neighbours->node_op.arena;
-	neighbours->node = (struct node_info){.id = node->id,
+	struct heartbeat *heartbeat = HEAP_NEW(struct heartbeat);
+	heartbeat->store = store;
+	heartbeat->bus = bus;
+	heartbeat->auth = auth;
+	op_init(&heartbeat->node_op, "node");
+	struct arena *arena = &heartbeat->node_op.arena;
+	heartbeat->node = (struct node_info){.id = node->id,
 		.name = arena_dup(arena, node->name),
 		.host = arena_dup(arena, node->host),
 		.datacenter = arena_dup(arena, node->datacenter),
@@ -431,27 +428,27 @@ struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
 		.settings = node->settings};
 	commit_share_sweep(mail_store_commit(store),
 		(struct sweep_share){.keeps_markers = mail_store_engine(store)->is_shared});
-	neighbours->ended_us = node->started_us;
-	skip_earlier_revocations(neighbours);
-	mutex_init(&neighbours->lock);
-	bus_set_watcher(bus, (struct bus_watcher){on_notification, on_gap, neighbours});
-	watch_listen(subscribe_on_bus, neighbours);
-	periodic_start(&neighbours->job, "neighbours", 0, exchange_changes, neighbours);
-	return neighbours;
+	heartbeat->ended_us = node->started_us;
+	skip_earlier_revocations(heartbeat);
+	mutex_init(&heartbeat->lock);
+	bus_set_watcher(bus, (struct bus_watcher){on_notification, on_gap, heartbeat});
+	watch_listen(subscribe_on_bus, heartbeat);
+	periodic_start(&heartbeat->job, "heartbeat", 0, exchange_changes, heartbeat);
+	return heartbeat;
 }
 
-void neighbours_stop(struct neighbours *neighbours)
+void heartbeat_stop(struct heartbeat *heartbeat)
 {
-	if (!neighbours)
+	if (!heartbeat)
 		return;
-	periodic_stop(&neighbours->job);
-	(void)publish_events(&neighbours->node_op, neighbours);
+	periodic_stop(&heartbeat->job);
+	(void)publish_events(&heartbeat->node_op, heartbeat);
 	watch_listen(NULL, NULL);
-	hash_map_free_values(&neighbours->seen, free);
-	hash_map_done(&neighbours->ended);
-	hash_map_done(&neighbours->cursors);
-	roster_done(&neighbours->roster);
-	mutex_done(&neighbours->lock);
-	op_done(&neighbours->node_op);
-	free(neighbours);
+	hash_map_free_values(&heartbeat->seen, free);
+	hash_map_done(&heartbeat->ended);
+	hash_map_done(&heartbeat->cursors);
+	roster_done(&heartbeat->roster);
+	mutex_done(&heartbeat->lock);
+	op_done(&heartbeat->node_op);
+	free(heartbeat);
 }

@@ -5,10 +5,11 @@
 
 #include "base/config/config.h"
 
-#define ADVICE_MAX 16
+#define CONFIG_WARNINGS_MAX 16
 
 /* Returns the number of warnings. Each is a sentence in the operation's arena. */
-size_t advice_on(struct op *op, const struct config *config, const char *ret_lines[ADVICE_MAX]);
+size_t config_warnings(
+	struct op *op, const struct config *config, const char *ret_lines[CONFIG_WARNINGS_MAX]);
 
 /* Returns "expires on 2026-12-01" or "expired on …", or NULL for 0. */
-const char *advice_on_end(struct arena *arena, uint64_t end_us);
+const char *describe_expiry(struct arena *arena, uint64_t end_us);
