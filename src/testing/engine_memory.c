@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "base/sync.h"
 #include "base/world.h"
 #include "storage/engine/stored_key.h"
@@ -54,16 +55,8 @@ static struct slice heap_dup(struct slice bytes)
 /* Index of the first row whose key is not below `key`. */
 static size_t lower_bound(const struct memory_engine *memory, struct slice key)
 {
-	size_t low = 0;
-	size_t high = memory->count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (slice_compare(memory->rows[middle].full_key, key) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return FIRST_INDEX_WHERE(
+		i, memory->count, slice_compare(memory->rows[i].full_key, key) >= 0);
 }
 
 static bool is_live(const struct stored *row)

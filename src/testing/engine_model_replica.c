@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/sort.h"
 
 static struct slice heap_dup(struct slice bytes)
 {
@@ -66,16 +67,7 @@ bool model_row_is_live(const struct model_row *row)
 /* Index of the first row whose key is not below `key`. */
 static size_t lower_bound(const struct model_rows *rows, struct slice key)
 {
-	size_t low = 0;
-	size_t high = rows->count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (slice_compare(rows->items[middle].key, key) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return FIRST_INDEX_WHERE(i, rows->count, slice_compare(rows->items[i].key, key) >= 0);
 }
 
 static struct model_row *insert_row(struct model_rows *rows, size_t at, struct slice key)

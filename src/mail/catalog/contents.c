@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/sort.h"
 #include "mail/catalog/catalog_private.h"
 
 static void **find_slot(const struct id_table *table, struct uuid id)
@@ -189,17 +190,10 @@ struct error *contents_set_folders(
 
 static size_t lower_bound(const struct catalog_folder *folder, uint32_t uid)
 {
-	size_t low = 0, high = folder->copy_count;
-	if (high && folder->copies[high - 1]->uid < uid)
-		return high;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (folder->copies[middle]->uid < uid)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	const size_t count = folder->copy_count;
+	if (count && folder->copies[count - 1]->uid < uid)
+		return count;
+	return FIRST_INDEX_WHERE(i, count, folder->copies[i]->uid >= uid);
 }
 
 struct catalog_copy *contents_copy(const struct catalog_folder *folder, uint32_t uid)

@@ -1,5 +1,7 @@
 #include "mail/model/uid_set.h"
 
+#include "base/sort.h"
+
 #define MERGED_FROM 64
 
 void uid_set_init(struct uid_set *set, struct arena *arena)
@@ -21,16 +23,7 @@ void uid_set_add(struct uid_set *set, uint32_t uid)
 /* Index of the first range that ends at or after `uid`. */
 static size_t find_range(const struct uid_set *set, uint32_t uid)
 {
-	size_t low = 0;
-	size_t high = set->count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (set->ranges[middle].last < uid)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return FIRST_INDEX_WHERE(i, set->count, set->ranges[i].last >= uid);
 }
 
 void uid_set_add_range(struct uid_set *set, uint32_t first, uint32_t last)

@@ -5,6 +5,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/sort.h"
+
 /* A range of offsets in the chunk. It is kept small because a fragmented mailbox has very many. */
 struct run {
 	uint16_t first;
@@ -79,16 +81,7 @@ static struct run_list read_runs(struct arena *arena, struct reader *reader)
 /* The first run that does not end before the offset. */
 static size_t find_run(const struct run_list *list, uint32_t offset)
 {
-	size_t low = 0;
-	size_t high = list->count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (list->runs[middle].last < offset)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return FIRST_INDEX_WHERE(i, list->count, list->runs[i].last >= offset);
 }
 
 /* How many offsets of [first, last] are in the runs. */

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/metric.h"
+#include "base/sort.h"
 #include "mail/snapshot/chunk.h"
 #include "mail/model/keywords.h"
 
@@ -151,30 +152,12 @@ void builder_drop(struct snapshot_builder *builder)
  * `uid`. */
 static size_t find_block(const struct snapshot_builder *builder, uint32_t uid)
 {
-	size_t low = 0;
-	size_t high = builder->block_count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (last_uid(builder->blocks[middle]) < uid)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return FIRST_INDEX_WHERE(i, builder->block_count, last_uid(builder->blocks[i]) >= uid);
 }
 
 uint32_t block_find(const struct block *block, uint32_t uid)
 {
-	uint32_t low = 0;
-	uint32_t high = block->count;
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-		if (block->uids[middle] < uid)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return (uint32_t)FIRST_INDEX_WHERE(i, block->count, block->uids[i] >= uid);
 }
 
 static void insert_block(struct snapshot_builder *builder, size_t at, struct block *block)
@@ -676,15 +659,8 @@ struct snapshot_message snapshot_at(const struct snapshot *snapshot, uint32_t po
 
 uint32_t snapshot_lower_bound(const struct snapshot *snapshot, uint32_t uid)
 {
-	size_t low = 0;
-	size_t high = snapshot->block_count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (last_uid(snapshot->blocks[middle]) < uid)
-			low = middle + 1;
-		else
-			high = middle;
-	}
+	const size_t low =
+		FIRST_INDEX_WHERE(i, snapshot->block_count, last_uid(snapshot->blocks[i]) >= uid);
 	if (low == snapshot->block_count)
 		return snapshot->count;
 	return snapshot->starts[low] + block_find(block_open(snapshot->blocks[low]), uid);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "base/world.h"
 
 /* How long trimmed rows stay cached. Age is measured in MODSEQs, which are commit times in
@@ -107,16 +108,8 @@ static bool sorts_before(struct slice path, struct slice name, unsigned char nex
 /* The number of live mailboxes that sort before `name` followed by the byte `next`. */
 static size_t count_before(const struct head *head, struct slice name, unsigned char next)
 {
-	size_t low = 0;
-	size_t high = head->paths.count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (sorts_before(head->sorted[middle]->row.path, name, next))
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return FIRST_INDEX_WHERE(
+		i, head->paths.count, !sorts_before(head->sorted[i]->row.path, name, next));
 }
 
 struct head_range head_descendants(const struct head *head, struct slice path)
@@ -194,16 +187,7 @@ static struct error *install_mailbox(
 
 static size_t first_after(const struct log_row *rows, size_t count, uint64_t modseq)
 {
-	size_t low = 0;
-	size_t high = count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (rows[middle].modseq <= modseq)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return FIRST_INDEX_WHERE(i, count, rows[i].modseq > modseq);
 }
 
 size_t head_tail_after(const struct head *head, uint64_t modseq)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/arena.h"
+#include "base/sort.h"
 #include "wire/cql/cql_murmur3.h"
 
 /* Nodes in further data centres are ignored when replicas are computed. */
@@ -193,14 +194,7 @@ static bool holds(const struct replicas *replicas, size_t node)
 /* Returns the index of the first token that is not below `token`, wrapping around to 0. */
 static size_t find_token(const struct cql_ring *ring, int64_t token)
 {
-	size_t low = 0, high = ring->token_count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (ring->tokens[middle].token < token)
-			low = middle + 1;
-		else
-			high = middle;
-	}
+	const size_t low = FIRST_INDEX_WHERE(i, ring->token_count, ring->tokens[i].token >= token);
 	return low == ring->token_count ? 0 : low;
 }
 

@@ -93,14 +93,8 @@ static void sort_by_id(struct census *census)
 
 size_t census_find(const struct census *census, uint64_t id, const struct sighting **ret_first)
 {
-	size_t low = 0, high = census->count, count = 0;
-	while (low < high) {
-		const size_t middle = low + (high - low) / 2;
-		if (census->sightings[middle].id < id)
-			low = middle + 1;
-		else
-			high = middle;
-	}
+	const size_t low = FIRST_INDEX_WHERE(i, census->count, census->sightings[i].id >= id);
+	size_t count = 0;
 	while (id && low + count < census->count && census->sightings[low + count].id == id)
 		count++;
 	*ret_first = count ? &census->sightings[low] : NULL;

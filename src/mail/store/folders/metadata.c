@@ -1,3 +1,4 @@
+#include "base/sort.h"
 #include "mail/store/documents/document_annotations.h"
 #include "mail/store/account/mover.h"
 #include "mail/store/internal.h"
@@ -53,15 +54,8 @@ struct error *mailbox_metadata(struct op *op, struct mail_store *store, struct a
 
 struct metadata_list metadata_of(const struct metadata_list *list, struct mailbox_id mailbox)
 {
-	size_t low = 0;
-	size_t high = list->count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (memcmp(&list->items[middle].mailbox, &mailbox, sizeof(mailbox)) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
+	const size_t low = FIRST_INDEX_WHERE(
+		i, list->count, memcmp(&list->items[i].mailbox, &mailbox, sizeof(mailbox)) >= 0);
 	struct metadata_list part = {list->items + low, 0};
 	while (low + part.count < list->count && ID_EQUAL(part.items[part.count].mailbox, mailbox))
 		part.count++;

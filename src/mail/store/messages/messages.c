@@ -6,6 +6,7 @@
 #include "mail/store/internal.h"
 
 #include "base/byte_cache.h"
+#include "base/sort.h"
 #include "base/world.h"
 #include "format/header.h"
 #include "mail/model/uid_gaps.h"
@@ -106,16 +107,7 @@ static struct error *read_stored(struct reading *r)
 
 static size_t position_of(const struct reading *r, uint32_t uid)
 {
-	size_t low = 0;
-	size_t high = r->count;
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		if (r->messages[middle].uid < uid)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return FIRST_INDEX_WHERE(i, r->count, r->messages[i].uid >= uid);
 }
 
 static struct error *overlay_append(struct reading *r, const struct log_item *item, uint64_t modseq)
