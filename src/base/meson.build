@@ -45,7 +45,7 @@ sources += files(
   'text_file.c',
   'tls_groups.c',
   'uuid.c',
-  'yaml_problem.c',
+  'yaml_file.c',
 )
 
 unit_tests += {

@@ -1,7 +1,7 @@
 #include "base/config/config_file.h"
 
 #include "base/buf.h"
-#include "base/yaml_problem.h"
+#include "base/yaml_file.h"
 
 struct parse {
 	struct op *op;

@@ -7,7 +7,7 @@
 
 #include "base/sync.h"
 #include "base/text_file.h"
-#include "base/yaml_problem.h"
+#include "base/yaml_file.h"
 
 #define FILE_MAX MIB(1)
 #define TEXT_MAX KIB(16)
@@ -185,48 +185,17 @@ static struct error *check_document(struct op *op, struct site_texts *texts)
 
 /* ---- Loading ---- */
 
-/* After an error, there is no document to delete. */
-static struct error *load(
-	struct op *op, yaml_parser_t *parser, struct slice text, yaml_document_t *ret_document)
-{
-	size_t line;
-	if (yaml_parser_load(parser, ret_document))
-		return NULL;
-	const char *problem = yaml_problem(parser, text, &line);
-	return op_fail(op, ERR_INVALID, "line %zu: %s", line, problem);
-}
-
-static struct error *check_end(struct op *op, yaml_parser_t *parser, struct slice text)
-{
-	yaml_document_t next;
-	TRY(load(op, parser, text, &next));
-	const yaml_node_t *root = yaml_document_get_root_node(&next);
-	struct error *err = root ? fault(op, root, "the file must be one YAML document") : NULL;
-	yaml_document_delete(&next);
-	return err;
-}
-
 struct error *site_texts_parse(struct op *op, struct slice text, struct site_texts **ret_texts)
 {
-	yaml_parser_t parser;
-	if (!yaml_parser_initialize(&parser))
-		return op_fail(op, ERR_INTERNAL, "cannot initialise libyaml");
-	yaml_parser_set_input_string(
-		&parser, (const unsigned char *)(text.len ? text.ptr : ""), text.len);
+	yaml_document_t document;
+	TRY(yaml_file_load(op, text, &document));
 	struct site_texts *texts = HEAP_NEW(struct site_texts);
-	struct error *err = load(op, &parser, text, &texts->document);
-	const bool is_loaded = !err;
-	if (!err)
-		err = check_document(op, texts);
-	if (!err)
-		err = check_end(op, &parser, text);
-	yaml_parser_delete(&parser);
-	if (!err)
-		*ret_texts = texts;
-	else if (is_loaded)
+	texts->document = document;
+	struct error *err = check_document(op, texts);
+	if (err)
 		site_texts_free(texts);
 	else
-		free(texts);
+		*ret_texts = texts;
 	return err;
 }
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/yaml_problem.h"
+#include "base/yaml_file.h"
 #include "mta/rules/rule.h"
 
 #define RULES_MAX 1000
@@ -209,7 +209,7 @@ static struct error *parse_document(struct rule_parser *p, const yaml_node_t *ro
 {
 	struct rule_set *set = p->set;
 	p->key = SLICE_NONE;
-	if (root->type != YAML_SEQUENCE_NODE || set->rules || node_count(root) > RULES_MAX)
+	if (root->type != YAML_SEQUENCE_NODE || node_count(root) > RULES_MAX)
 		return parse_fail(p, root,
 			"the file must be one list of at most %d rules, each starting with \"- \"",
 			RULES_MAX);
@@ -222,43 +222,19 @@ static struct error *parse_document(struct rule_parser *p, const yaml_node_t *ro
 	return NULL;
 }
 
-static struct error *syntax_error(struct op *op, const yaml_parser_t *parser, struct slice text)
-{
-	size_t line;
-	const char *problem = yaml_problem(parser, text, &line);
-	bool is_alias = (parser->context && strstr(parser->context, "alias")) ||
-			(parser->problem && strstr(parser->problem, "alias"));
-	return op_fail(op, ERR_INVALID, "line %zu: %s", line,
-		is_alias ? "unknown YAML alias; put a pattern that starts with * in quotes"
-			 : problem);
-}
-
 static struct error *parse_text(struct op *op, struct slice text,
 	const struct rule_environment *environment, struct rule_set *set)
 {
-	yaml_parser_t parser;
-	if (!yaml_parser_initialize(&parser))
-		return op_fail(op, ERR_INTERNAL, "cannot initialise libyaml");
-	yaml_parser_set_input_string(
-		&parser, (const unsigned char *)(text.len ? text.ptr : ""), text.len);
-	struct error *err = NULL;
-	for (bool has_more = true; has_more && !err;) {
-		yaml_document_t document;
-		struct rule_parser p = {.op = op,
-			.arena = &set->arena,
-			.document = &document,
-			.environment = environment,
-			.set = set};
-		if (!yaml_parser_load(&parser, &document)) {
-			err = syntax_error(op, &parser, text);
-			break;
-		}
-		const yaml_node_t *root = yaml_document_get_root_node(&document);
-		has_more = root;
-		err = root ? parse_document(&p, root) : NULL;
-		yaml_document_delete(&document);
-	}
-	yaml_parser_delete(&parser);
+	yaml_document_t document;
+	TRY(yaml_file_load(op, text, &document));
+	struct rule_parser p = {.op = op,
+		.arena = &set->arena,
+		.document = &document,
+		.environment = environment,
+		.set = set};
+	const yaml_node_t *root = yaml_document_get_root_node(&document);
+	struct error *err = root ? parse_document(&p, root) : NULL;
+	yaml_document_delete(&document);
 	return err;
 }
 

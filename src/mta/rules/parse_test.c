@@ -26,7 +26,7 @@ static void faults_in_the_file_have_a_line(void **state)
 	expect("", "none");
 	expect("# nothing\n[]", "none");
 	expect("name: a", "line 1: the file must be one list");
-	expect("[]\n---\n[]", "line 3: the file must be one list");
+	expect("[]\n---\n[]", "line 3: the file must be one YAML document");
 	expect("- name: a\n  when: mail",
 		"line 2: unknown key \"when\"; use name, stage, if, then or on_error");
 	expect("- {name: a, then: log}", "line 1: the rule needs the key \"stage\"");

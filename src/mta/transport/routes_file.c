@@ -2,7 +2,7 @@
 
 #include "base/buf.h"
 #include "base/setting.h"
-#include "base/yaml_problem.h"
+#include "base/yaml_file.h"
 #include "mta/transport/routes.h"
 #include "mta/transport/settings.h"
 
@@ -235,8 +235,7 @@ static struct error *parse_document(struct op *op, yaml_document_t *document, st
 	if (!root)
 		return NULL;
 	const yaml_node_item_t *items = root->data.sequence.items.start;
-	if (root->type != YAML_SEQUENCE_NODE || routes->items ||
-		root->data.sequence.items.top - items > ROUTES_MAX)
+	if (root->type != YAML_SEQUENCE_NODE || root->data.sequence.items.top - items > ROUTES_MAX)
 		return at_line(op, root,
 			op_fail(op, ERR_INVALID, "the file must be one list of at most %d routes",
 				ROUTES_MAX));
@@ -257,24 +256,9 @@ static struct error *parse_document(struct op *op, yaml_document_t *document, st
 
 struct error *routes_parse(struct op *op, struct slice text, struct routes *routes)
 {
-	yaml_parser_t parser;
-	if (!yaml_parser_initialize(&parser))
-		return op_fail(op, ERR_INTERNAL, "cannot initialise libyaml");
-	yaml_parser_set_input_string(
-		&parser, (const unsigned char *)(text.len ? text.ptr : ""), text.len);
-	struct error *err = NULL;
-	for (bool has_more = true; has_more && !err;) {
-		yaml_document_t document;
-		if (!yaml_parser_load(&parser, &document)) {
-			size_t line;
-			const char *problem = yaml_problem(&parser, text, &line);
-			err = op_fail(op, ERR_INVALID, "line %zu: %s", line, problem);
-			break;
-		}
-		has_more = yaml_document_get_root_node(&document);
-		err = parse_document(op, &document, routes);
-		yaml_document_delete(&document);
-	}
-	yaml_parser_delete(&parser);
+	yaml_document_t document;
+	TRY(yaml_file_load(op, text, &document));
+	struct error *err = parse_document(op, &document, routes);
+	yaml_document_delete(&document);
 	return err;
 }

@@ -1,6 +1,6 @@
-/* Finds the line of a YAML syntax error, and its likely cause on that line. */
+/* For a syntax error, this file finds the line, and then the likely cause on that line. */
 
-#include "base/yaml_problem.h"
+#include "base/yaml_file.h"
 
 #define NO_BREAK_SPACE "\xc2\xa0"
 
@@ -62,5 +62,45 @@ const char *yaml_problem(const yaml_parser_t *parser, struct slice text, size_t 
 		indent++;
 	if (indent < line.len && AT(line, indent) == '\t')
 		return "YAML does not allow tabs for indentation; use spaces";
+	if ((parser->context && strstr(parser->context, "alias")) ||
+		(parser->problem && strstr(parser->problem, "alias")))
+		return "unknown YAML alias; put a pattern that starts with * in quotes";
 	return parser->problem ? parser->problem : "invalid YAML";
+}
+
+static struct error *load_next(
+	struct op *op, yaml_parser_t *parser, struct slice text, yaml_document_t *ret_document)
+{
+	size_t line;
+	if (yaml_parser_load(parser, ret_document))
+		return NULL;
+	const char *problem = yaml_problem(parser, text, &line);
+	return op_fail(op, ERR_INVALID, "line %zu: %s", line, problem);
+}
+
+static struct error *check_end(struct op *op, yaml_parser_t *parser, struct slice text)
+{
+	yaml_document_t next;
+	TRY(load_next(op, parser, text, &next));
+	const yaml_node_t *root = yaml_document_get_root_node(&next);
+	struct error *err =
+		root ? op_fail(op, ERR_INVALID, "line %zu: the file must be one YAML document",
+			       root->start_mark.line + 1)
+		     : NULL;
+	yaml_document_delete(&next);
+	return err;
+}
+
+struct error *yaml_file_load(struct op *op, struct slice text, yaml_document_t *ret_document)
+{
+	yaml_parser_t parser;
+	if (!yaml_parser_initialize(&parser))
+		return op_fail(op, ERR_INTERNAL, "cannot initialise libyaml");
+	yaml_parser_set_input_string(
+		&parser, (const unsigned char *)(text.len ? text.ptr : ""), text.len);
+	struct error *err = load_next(op, &parser, text, ret_document);
+	if (!err && (err = check_end(op, &parser, text)))
+		yaml_document_delete(ret_document);
+	yaml_parser_delete(&parser);
+	return err;
 }
