@@ -1,7 +1,7 @@
 #pragma once
 
-/* The steps of an append, in their order. append.c runs them for one commit, and append_several.c
- * for many at once. */
+/* The steps of an append. append.c runs them for one commit, and append_several.c for many appends
+ * at once. */
 
 #include "mail/store/internal.h"
 #include "mail/store/messages/threads.h"
@@ -35,29 +35,53 @@ struct append {
 	uint64_t once_applied;
 };
 
+/* ---- append.c ---- */
+
 /* ERR_UNAVAILABLE: known damage would keep the messages out of backups. */
 MUST_CHECK struct error *append_admit(struct op *op, const struct append *append);
 
 /* Parses the messages and chooses their ids. After an error it has abandoned their content. */
 MUST_CHECK struct error *append_prepare(struct op *op, struct append *append);
 
+/* Records the outcome in the metrics and the trace. */
+void append_finish(struct op *op, const struct append *append, const struct error *err);
+
+/* ---- append_idempotency.c ---- */
+
+/* Sets `once_applied`. Call it before the idempotency row is read. */
+MUST_CHECK struct error *append_begin_key_lookup(struct op *op, struct append *append);
+
 /* Returns how many of `threads.reads` must be read before the commit. They include the idempotency
  * row, which append_take_reads() then decodes. */
 size_t append_list_reads(struct op *op, struct append *append);
 MUST_CHECK struct error *append_take_reads(struct op *op, struct append *append);
 
+/* The plan calls this first. For a duplicate, it gives the append the earlier append's result. */
+MUST_CHECK struct error *append_check_duplicate(
+	struct op *op, struct append *append, struct commit_plan *plan, bool *ret_is_duplicate);
+
+/* Sets `once` and `has_once` to the latest delivery with the idempotency key, outside a plan. */
+MUST_CHECK struct error *append_find_latest(struct op *op, struct append *append);
+
+/* ---- append_content.c ---- */
+
+/* Lets the messages refer to equal bodies and to content that was uploaded ahead. That changes
+ * their ids. */
+MUST_CHECK struct error *append_reuse_content(struct op *op, struct append *append);
+
 /* Stores the content. `staged` receives the rows that are still to be written. */
 MUST_CHECK struct error *append_store(
 	struct op *op, struct append *append, struct mutations *staged);
 
-struct commit_change append_change(
-	struct op *op, struct append *append, const struct mutations *staged);
-
-/* Returns the content that may be stored, as a `detail` for append_abandon(). */
+/* These return a `detail` for gc_add_candidates() and append_abandon(). The first lists the content
+ * of every message, and the second only content that may be stored. */
+struct slice append_all_content(struct op *op, const struct append *append);
 struct slice append_stored_content(struct op *op, const struct append *append);
 
 /* Files content that is certainly uncommitted for garbage collection. */
 void append_abandon(struct op *op, struct mail_store *store, struct slice detail);
 
-/* Records the outcome in the metrics and the trace. */
-void append_finish(struct op *op, const struct append *append, const struct error *err);
+/* ---- append_plan.c ---- */
+
+struct commit_change append_change(
+	struct op *op, struct append *append, const struct mutations *staged);
