@@ -8,7 +8,7 @@ x-logging: &logging
   options: {max-size: 20m, max-file: "5"}
 
 x-holdfast: &holdfast
-  image: holdfast:0.9.0
+  image: holdfast:0.10.0
   pull_policy: never
   logging: *logging
   environment:

@@ -8,7 +8,7 @@ x-logging: &logging
 
 services:
   holdfast:
-    image: holdfast:0.9.0
+    image: holdfast:0.10.0
     build:
       context: ../..
       dockerfile: deploy/Containerfile

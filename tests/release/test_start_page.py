@@ -150,7 +150,7 @@ def test_from_a_bare_machine_to_webmail_and_a_restore(system, world):
 @pytest.fixture
 def released(fresh, system):
     shutil.copy(
-        packages_of(fresh, "7e707dd")["holdfast"], system.path("/root/released.deb")
+        packages_of(fresh, "b26c796b")["holdfast"], system.path("/root/released.deb")
     )
 
 
@@ -164,10 +164,10 @@ def test_an_upgrade_from_the_last_release(system, released, world):
         machine.run(commands_of(3), PASSWORD)
         machine.run(commands_of(5))
         send_from_roundcube(PASSWORD, "Before")
-        assert "0.8.0" in machine.run("holdfastctl nodes")
+        assert "0.9.0" in machine.run("holdfastctl nodes")
 
         machine.run(install)
-        machine.wait_for("holdfastctl nodes >nodes && ! grep -F 0.8.0 nodes")
+        machine.wait_for("holdfastctl nodes >nodes && ! grep -F 0.9.0 nodes")
         assert "Before" in machine.run(f"{CURL} --user '{ALICE}:{PASSWORD}' 'imaps://{HOST}/INBOX;MAILINDEX=1'")
         send_from_roundcube(PASSWORD, "Upgraded")
         machine.run(
