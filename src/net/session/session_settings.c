@@ -21,7 +21,7 @@ const struct setting session_settings[] = {
 	{"lanes.auth", SETTING_NUMBER, &session_config.lane_threads[LANE_AUTH], .default_value = "2", .min = 1, .max = 256,
 		.help = "Maximum threads for password hashing."},
 	{"lanes.background", SETTING_NUMBER, &unused_threads, .default_value = "4", .min = 1, .max = 256,
-		.help = "Has no effect. It is accepted for older configuration files."},
+		.help = "Has no effect, and can be left out."},
 	{"session.spool_directory", SETTING_TEXT, &session_config.spool_directory, .default_value = "",
 		.help = "Directory for spooling message bodies larger than 64 KiB in unnamed files. Empty uses the data directory."},
 	{"session.pipeline_commands", SETTING_NUMBER, &session_config.pipeline_commands, .default_value = "64", .min = 1, .max = 100000, .reloadable = true,
