@@ -153,7 +153,10 @@ def test_an_imap_import_stops_at_the_quota_and_goes_on_with_the_same_uids(site):
     import_mails(site, MAILS)
     arguments = site, BOB, site.port("imap"), "--clear", "--keep-uids", "--pop3-port", "0"
     limit(site, MIDDLE, BOB)
-    assert "over quota" in importing.run(*arguments, name=ALICE)["error"]
+    task = importing.run(*arguments, name=ALICE)
+    assert "over quota" in task["error"]
+    stored = {"messages": MIDDLE, "added": MIDDLE, "bytes": sum(map(len, MAILS[:MIDDLE]))}
+    assert {name: task["counts"][name] for name in stored} == stored
     assert inbox(site, BOB) == MAILS[:MIDDLE]
 
     limit(site, 0, BOB)

@@ -261,7 +261,7 @@ static void note_appended(struct op *op, struct importing *importing,
  * keys keep the next run from appending the messages again. */
 static struct error *append_all(struct op *op, struct importing *importing,
 	const struct source_message *messages, struct record *records, size_t count,
-	struct import_report *report)
+	struct import_report *report, size_t *inout_done)
 {
 	const struct import_config *config = &importing->config;
 	const struct mailbox_work *work = &importing->work;
@@ -290,9 +290,9 @@ static struct error *append_all(struct op *op, struct importing *importing,
 			err = sync_remove_moved(
 				op, importing, records[recorded].message.sha256, report);
 	}
-	struct error *unwritten =
-		record_put(op, config->store, config->account, work->record, records, recorded);
-	return err ? err : refusal ? refusal : unwritten;
+	TRY(record_put(op, config->store, config->account, work->record, records, recorded));
+	*inout_done += recorded;
+	return err ? err : refusal;
 }
 
 /* Returns true if the message has moved at the source, and can be moved here too. In a folder that
@@ -304,7 +304,8 @@ static bool is_moved(const struct importing *importing, const struct record *rec
 }
 
 struct error *import_batch(struct op *op, struct importing *importing,
-	const struct source_message *messages, size_t count, struct import_report *report)
+	const struct source_message *messages, size_t count, struct import_report *report,
+	size_t *inout_done)
 {
 	struct record *records = ARENA_ARRAY(&op->arena, struct record, count + 1);
 	for (size_t i = 0; i < count; i++)
@@ -315,11 +316,13 @@ struct error *import_batch(struct op *op, struct importing *importing,
 		if (is_moved(importing, &records[at])) {
 			TRY(sync_move(op, importing, &messages[at], records[at].message.sha256,
 				report, &(bool){false}));
+			++*inout_done;
 			continue;
 		}
 		while (end < count && !is_moved(importing, &records[end]))
 			end++;
-		TRY(append_all(op, importing, messages + at, records + at, end - at, report));
+		TRY(append_all(
+			op, importing, messages + at, records + at, end - at, report, inout_done));
 	}
 	return NULL;
 }

@@ -437,6 +437,8 @@ struct mailbox_work {
 	uint32_t *uids;                /* the source's UIDs to process, ascending */
 	size_t uid_count;
 	size_t next;
+	/* The ERR_LIMIT, such as a full quota, that has ended the last batch early, or NULL. */
+	const char *reached_limit;
 	/* In an import from Gmail, maps a message id to a recent copy in the target that has no
 	 * record. */
 	struct hash_map unrecorded;
@@ -477,9 +479,11 @@ struct importing {
 MUST_CHECK struct error *import_batch_begin(
 	struct op *op, struct importing *importing, struct import_report *report);
 
-/* Imports a batch of messages whose content has been fetched. */
+/* Imports a batch of messages whose content has been fetched. It adds to *inout_done the number of
+ * leading messages that are finished, also after an error. */
 MUST_CHECK struct error *import_batch(struct op *op, struct importing *importing,
-	const struct source_message *messages, size_t count, struct import_report *report);
+	const struct source_message *messages, size_t count, struct import_report *report,
+	size_t *inout_done);
 MUST_CHECK struct error *import_batch_end(
 	struct op *op, struct importing *importing, struct import_report *report);
 
