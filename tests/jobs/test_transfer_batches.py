@@ -95,6 +95,34 @@ def test_a_signal_waits_until_the_manifest_has_the_batch(tmp_path):
     assert len(manifest.read_text().splitlines()) == 50
 
 
+def test_flags_that_change_at_the_source_after_a_kill_are_applied(site, tmp_path):
+    source, manifest = tmp_path / "source/cur", tmp_path / "manifest"
+    source.mkdir(parents=True)
+    files = [source / f"{1700000000 + number}.file{number}:2,S" for number in range(40)]
+    for path, mail in zip(files, MAILS, strict=False):
+        path.write_bytes(mail)
+    arguments = "import", "maildir", source.parent, ALICE, "--manifest", manifest
+
+    # The kernel kills the command when the batch is stored, and only its first messages are in the manifest.
+    command = ["prlimit", "--fsize=4000", "--core=0", HOLDFASTCTL, "--data", site.data, *arguments]
+    assert subprocess.run(command, capture_output=True, timeout=120, check=False).returncode == -signal.SIGXFSZ
+    assert len(manifest.read_text().splitlines()) < 30 and inbox(site) == MAILS[:40]
+
+    for path in files[30:35]:
+        path.rename(str(path).replace(":2,S", ":2,F"))
+    with site.imap() as client:
+        client.select("INBOX")
+        client.store("35", "+FLAGS", r"(\Answered)")
+        client.store("36", "-FLAGS", r"(\Seen)")
+    done = site.ctl_json(*arguments)
+
+    stored = control.get(site.data, f"/v1/users/{ALICE}/messages?mailbox=INBOX")["messages"]
+    changed = {one["uid"]: set(one["flags"]) for one in stored if one["flags"] != [r"\Seen"]}
+    assert changed == {uid: {r"\Flagged"} for uid in range(31, 35)} | {35: {r"\Flagged", r"\Answered"}, 36: set()}
+    assert (done["added"], done["there_already"], done["updated"]) == (0, 35, 5)
+    assert list(tmp_path.glob("manifest*")) == [manifest]
+
+
 def test_a_refused_message_is_named_and_costs_no_other(site):
     site.settings["admin.max_message"] = "64 KiB"
     site.restart()

@@ -279,16 +279,55 @@ static json_t *message_body(struct op *op, const struct import *import,
 	return body;
 }
 
-static struct error *record_added(struct op *op, struct import *import,
-	struct manifest_entry *entry, struct response response)
+/* Asks the server to bring the stored message of `earlier` to the folder and flags of `entry`. */
+static struct error *post_change(struct op *op, const struct import *import,
+	const struct manifest_entry *entry, const struct manifest_entry *earlier,
+	struct response *ret_response)
 {
-	if (import->kept_uidvalidity && !response.is_repeated &&
-		response.uidvalidity != import->kept_uidvalidity)
-		report_not_kept(import, entry->key.folder);
-	import->counts->there += response.is_repeated;
-	import->counts->added += !response.is_repeated;
+	return post(op, import, "imports/changes",
+		json_pack("{s:s, s:I, s:s, s:I, s:o, s:o, s:s}", "mailbox", earlier->key.folder,
+			"uid", (json_int_t)earlier->uid, "sha256", earlier->sha256, "bytes",
+			(json_int_t)earlier->size, "old_flags", flags_to_json(earlier->flags),
+			"flags", flags_to_json(entry->flags), "destination", entry->key.folder),
+		ret_response);
+}
+
+/* The server already had the message, with the flags that an interrupted import has sent. They may
+ * have changed at the source since then. If several imports have sent the message, any of them may
+ * have stored it. */
+static struct error *record_repeated(struct op *op, struct import *import,
+	const struct file_message *message, const struct manifest_entry *entry)
+{
+	struct manifest_entry stored = *entry;
+	struct response response = {0};
+	for (const struct sent_flags *sent =
+			import_manifest_find_sent(op, &import->manifest, entry->key);
+		sent && !response.fault; sent = sent->next) {
+		stored.flags = sent->flags;
+		if (!flag_list_equal(stored.flags, entry->flags))
+			TRY(post_change(op, import, entry, &stored, &response));
+	}
+
+	if (response.fault)
+		report_failure(import, message->where, response.fault);
+	else if (response.uid)
+		import->counts->updated++;
+	else
+		import->counts->there++;
+	return import_manifest_add(op, &import->manifest, response.fault ? &stored : entry, NULL);
+}
+
+static struct error *record_added(struct op *op, struct import *import,
+	const struct file_message *message, struct manifest_entry *entry, struct response response)
+{
 	entry->uidvalidity = response.uidvalidity;
 	entry->uid = response.uid;
+	if (response.is_repeated)
+		return record_repeated(op, import, message, entry);
+
+	if (import->kept_uidvalidity && response.uidvalidity != import->kept_uidvalidity)
+		report_not_kept(import, entry->key.folder);
+	import->counts->added++;
 	return import_manifest_add(op, &import->manifest, entry, NULL);
 }
 
@@ -312,7 +351,7 @@ static struct error *add_alone(struct op *op, struct import *import,
 	}
 	if (fault)
 		report_failure(import, message->where, fault);
-	return response.fault ? NULL : record_added(op, import, entry, response);
+	return response.fault ? NULL : record_added(op, import, message, entry, response);
 }
 
 /* ---- Batches ---- */
@@ -339,7 +378,7 @@ static struct error *send_batch(struct op *op, struct import *import, struct ctl
 static struct error *finish_waiting(
 	struct op *op, struct import *import, struct waiting *one, const json_t *added)
 {
-	TRY(added ? record_added(op, import, &one->entry, response_of(added))
+	TRY(added ? record_added(op, import, &one->message, &one->entry, response_of(added))
 		  : add_alone(op, import, &one->message, &one->entry));
 	return note_uidl(op, import, &one->message);
 }
@@ -408,6 +447,7 @@ static struct error *add(struct op *op, struct import *import, const struct file
 	if (import->waiting_count == BATCH_LIMIT(AHEAD_BATCH) ||
 		import->waiting_bytes + message->content.len > import->batch_bytes)
 		TRY(add_waiting(op, import));
+	TRY(import_manifest_add_sent(op, &import->manifest, entry));
 	if (message->content.len > import->batch_bytes)
 		return add_alone(op, import, message, entry);
 
@@ -440,13 +480,7 @@ static struct error *change(struct op *op, struct import *import,
 	if (moves)
 		TRY(add_waiting(op, import));
 	if (moves || updates)
-		TRY(post(op, import, "imports/changes",
-			json_pack("{s:s, s:I, s:s, s:I, s:o, s:o, s:s}", "mailbox",
-				earlier->key.folder, "uid", (json_int_t)earlier->uid, "sha256",
-				earlier->sha256, "bytes", (json_int_t)earlier->size, "old_flags",
-				flags_to_json(earlier->flags), "flags", flags_to_json(entry->flags),
-				"destination", entry->key.folder),
-			&response));
+		TRY(post_change(op, import, entry, earlier, &response));
 	if (response.fault) {
 		report_failure(import, message->where, response.fault);
 		return NULL;

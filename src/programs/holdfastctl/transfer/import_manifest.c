@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "base/file.h"
 #include "jobs/migrate/flag_list.h"
@@ -166,6 +167,65 @@ static bool learn_line(struct op *op, struct import_manifest *manifest, const js
 	return true;
 }
 
+/* ---- MANIFEST.sent ---- */
+
+static const char *sent_path(struct op *op, const struct import_manifest *manifest)
+{
+	return arena_printf(&op->arena, "%s.sent", manifest->path);
+}
+
+static const char *key_hash(struct arena *arena, struct manifest_key key)
+{
+	const struct slice bytes = key_bytes(arena, key);
+	return arena_printf(
+		arena, "%016llx", (unsigned long long)XXH3_64bits(bytes.ptr, bytes.len));
+}
+
+/* A line that an interruption has cut short is skipped, because its message was not sent. */
+static struct error *read_sent(struct op *op, struct import_manifest *manifest)
+{
+	const char *path = sent_path(op, manifest);
+	char *text = NULL;
+	size_t room = 0;
+	FILE *file = fopen(path, "re");
+	if (!file)
+		return errno == ENOENT ? NULL : file_fail(op, "read", path);
+
+	for (ssize_t len; (len = getline(&text, &room, file)) > 0;) {
+		json_auto_t *line = json_loadb(text, (size_t)len, 0, NULL);
+		const char *hash = json_string_value(json_array_get(line, 0));
+		if (!hash)
+			continue;
+		struct sent_flags *sent = ARENA_NEW(&manifest->arena, struct sent_flags);
+		sent->flags = flags_from_json(&manifest->arena, json_array_get(line, 1));
+		sent->next = hash_map_put(&manifest->sent, slice_from_cstr(hash), sent);
+	}
+	struct error *err = ferror(file) ? file_fail(op, "read", path) : NULL;
+	fclose(file);
+	free(text);
+	return err;
+}
+
+const struct sent_flags *import_manifest_find_sent(
+	struct op *op, const struct import_manifest *manifest, struct manifest_key key)
+{
+	return hash_map_find(&manifest->sent, slice_from_cstr(key_hash(&op->arena, key)));
+}
+
+struct error *import_manifest_add_sent(
+	struct op *op, struct import_manifest *manifest, const struct manifest_entry *entry)
+{
+	const char *path = sent_path(op, manifest);
+	/* The first line must not continue one that an interruption has cut short. */
+	if (!manifest->sent_file && (manifest->sent_file = fopen(path, "ae")))
+		fputc('\n', manifest->sent_file);
+	if (!manifest->sent_file || !import_manifest_write_line(manifest->sent_file,
+					    json_pack("[s, o]", key_hash(&op->arena, entry->key),
+						    flags_to_json(entry->flags))))
+		return file_fail(op, "write", path);
+	return NULL;
+}
+
 /* ---- Reading ---- */
 
 /* A last line without a line end was interrupted. *ret_whole is the length without it. */
@@ -234,6 +294,8 @@ struct error *import_manifest_open(struct op *op, struct import_manifest *manife
 	TRY(read_lines(op, manifest, for_writing, &whole));
 	if (for_writing && ftruncate(fileno(manifest->file), whole) != 0)
 		return fail_manifest(op, "write", manifest);
+	if (for_writing)
+		TRY(read_sent(op, manifest));
 	return read_incomplete(op, manifest);
 }
 
@@ -250,6 +312,9 @@ struct error *import_manifest_close(struct op *op, struct import_manifest *manif
 	struct error *err = manifest->unsynced ? sync_lines(op, manifest) : NULL;
 	if (manifest->file)
 		fclose(manifest->file);
+	if (manifest->sent_file)
+		fclose(manifest->sent_file);
+	hash_map_done(&manifest->sent);
 	hash_map_done(&manifest->by_key);
 	arena_done(&manifest->arena);
 	return err;
@@ -325,6 +390,7 @@ struct error *import_manifest_set_incomplete(struct op *op, struct import_manife
 			   : file_fail(op, "write", path);
 		free(text);
 	} else if (unlink(path) == 0 || errno == ENOENT) {
+		(void)unlink(sent_path(op, manifest));
 		err = file_sync_name(op, path);
 	} else {
 		err = file_fail(op, "write", path);

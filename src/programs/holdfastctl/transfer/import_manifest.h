@@ -10,7 +10,8 @@
  *   replaces       folder, source and sha256 of an earlier line for the same message
  *
  * While an import is running, and after one that did not import everything, the file
- * MANIFEST.incomplete holds its origin in a JSON array. */
+ * MANIFEST.incomplete holds its origin in a JSON array. For as long, MANIFEST.sent has a line for
+ * each message that was sent to the server: a JSON array of a hash of its key, and its flags. */
 
 #include <jansson.h>
 #include <stdio.h>
@@ -48,6 +49,12 @@ struct manifest_entry {
 	struct manifest_entry *next; /* in the order of the file */
 };
 
+/* The flags with which an earlier, unfinished import has sent a message. */
+struct sent_flags {
+	struct slice flags;
+	const struct sent_flags *next; /* another import has sent the same message */
+};
+
 struct import_manifest {
 	const char *path;
 	const char *address;
@@ -57,6 +64,8 @@ struct import_manifest {
 	struct hash_map by_key;
 	struct manifest_entry *first, *last;
 	struct manifest_origin *origins;
+	FILE *sent_file;
+	struct hash_map sent; /* by the hash of the key: lists of struct sent_flags */
 };
 
 /* Reads the manifest; for writing, it is created if necessary. ERR_INVALID: it is malformed, or it
@@ -79,6 +88,15 @@ struct manifest_origin *import_manifest_origin(
 /* Appends a line for a copy of `entry`. `replaced` is the message's earlier entry, or NULL. */
 MUST_CHECK struct error *import_manifest_add(struct op *op, struct import_manifest *manifest,
 	const struct manifest_entry *entry, const struct manifest_entry *replaced);
+
+/* Records the flags of a message before it is sent. The line is not synced, so it outlasts the
+ * process but not necessarily a power failure. */
+MUST_CHECK struct error *import_manifest_add_sent(
+	struct op *op, struct import_manifest *manifest, const struct manifest_entry *entry);
+
+/* Returns NULL if no unfinished import has sent the message before the manifest was opened. */
+const struct sent_flags *import_manifest_find_sent(
+	struct op *op, const struct import_manifest *manifest, struct manifest_key key);
 
 /* Sets origin->is_incomplete, and records it durably. */
 MUST_CHECK struct error *import_manifest_set_incomplete(struct op *op,
