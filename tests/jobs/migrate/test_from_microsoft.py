@@ -2,7 +2,7 @@
 
 import pytest
 
-from support import importing
+from support import dovecot, importing
 from support.relay import Link, Relay
 from support.slapd import rcpt
 
@@ -55,3 +55,10 @@ def test_an_import_logs_in_beside_a_mechanism_that_the_server_cannot_check(serve
     with Relay(("127.0.0.1", server.port("imap")), link=Offering) as relay:
         assert importing.run(server, ALICE, relay.port, "--clear", name=BOB)["state"] == "done"
     assert server.folders(ALICE)["INBOX"]["messages"] == 1
+
+
+@pytest.mark.ci
+def test_an_import_logs_in_where_only_cram_md5_is_offered(server, monkeypatch):
+    monkeypatch.setattr(dovecot, "MORE", "auth_mechanisms = cram-md5\n")
+    with dovecot.running() as source:
+        assert importing.run(server, ALICE, source.port("imap"), "--clear")["state"] == "done"
