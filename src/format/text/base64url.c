@@ -1,24 +1,18 @@
-/* Translates between the two alphabets of base64. */
-
 #include "format/text/base64url.h"
+
+#include <sodium.h>
 
 #include "format/text/encoding.h"
 
 const char *base64url_encode(struct arena *arena, struct slice bytes)
 {
-	struct buf text = buf_in(arena);
-	base64_encode(&text, bytes);
-	text.len = slice_find_char(buf_as_slice(&text), '=');
-	for (size_t i = 0; i < text.len; i++) {
-		if (AT(text, i) == '+')
-			AT(text, i) = '-';
-		if (AT(text, i) == '/')
-			AT(text, i) = '_';
-	}
-	buf_append_char(&text, '\0');
-	return text.ptr;
+	const int variant = sodium_base64_VARIANT_URLSAFE_NO_PADDING;
+	const size_t size = sodium_base64_encoded_len(bytes.len, variant);
+	return sodium_bin2base64(
+		arena_alloc_raw(arena, size), size, (const uint8_t *)bytes.ptr, bytes.len, variant);
 }
 
+/* libsodium's decoder is not used, because version 1.0.18 reads every byte above 0x7f as "_". */
 bool base64url_decode(struct arena *arena, struct slice text, struct slice *ret_bytes)
 {
 	struct buf plain = buf_in(arena);
