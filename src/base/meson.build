@@ -43,7 +43,7 @@ sources += files(
   'suspects.c',
   'sync.c',
   'text_file.c',
-  'tls_groups.c',
+  'tls_client.c',
   'uuid.c',
   'yaml_file.c',
 )

@@ -1,12 +1,12 @@
 #include "wire/cql/cql_tls.h"
 
-#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "base/tls_groups.h"
+#include "base/tls_client.h"
+#include "net/pem_file.h"
 
 struct cql_tls {
 	const struct cql_options *options;
@@ -36,29 +36,21 @@ static struct error *load_files(struct op *op, SSL_CTX *context, const struct cq
 		return NULL;
 	const char *key =
 		options->tls_key_file ? options->tls_key_file : options->tls_certificate_file;
-	if (SSL_CTX_use_certificate_chain_file(context, options->tls_certificate_file) != 1)
-		return tls_fail(op, "the certificate in", options->tls_certificate_file);
-	/* With a passphrase given, an encrypted key fails instead of making OpenSSL prompt. */
-	static char no_passphrase[] = "";
-	SSL_CTX_set_default_passwd_cb_userdata(context, no_passphrase);
-	if (SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1 ||
-		SSL_CTX_check_private_key(context) != 1)
-		return tls_fail(op, "the key in", key);
-	return NULL;
+	return pem_use_identity(op, context, options->tls_certificate_file, key);
 }
 
 static struct error *new_context(
 	struct op *op, const struct cql_options *options, SSL_CTX **ret_context)
 {
-	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+	SSL_CTX *context = tls_client_context_new();
 	if (!context)
 		return tls_fail(op, "set up", "TLS");
-	tls_groups_offer(context);
-	SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
 	SSL_CTX_set_options(context, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
 	SSL_CTX_set_mode(
 		context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
 	SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+	X509_VERIFY_PARAM_set_hostflags(
+		SSL_CTX_get0_param(context), X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
 	struct error *err = load_files(op, context, options);
 	if (err) {
 		SSL_CTX_free(context);
@@ -101,25 +93,12 @@ void cql_tls_free(struct cql_tls *tls)
 	free(tls);
 }
 
-static bool is_address(const char *name)
-{
-	struct in6_addr bytes;
-	return inet_pton(AF_INET, name, &bytes) == 1 || inet_pton(AF_INET6, name, &bytes) == 1;
-}
-
-static bool expect_name(SSL *ssl, const char *name)
-{
-	if (is_address(name))
-		return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1;
-	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-	return SSL_set1_host(ssl, name) == 1 && SSL_set_tlsext_host_name(ssl, name) == 1;
-}
-
 SSL *cql_tls_connect(struct cql_tls *tls, int fd, const char *server_name)
 {
 	read_again(tls);
 	SSL *ssl = SSL_new(tls->context);
-	if (ssl && SSL_set_fd(ssl, fd) == 1 && (!server_name || expect_name(ssl, server_name))) {
+	if (ssl && SSL_set_fd(ssl, fd) == 1 &&
+		(!server_name || tls_client_expect_host(ssl, server_name))) {
 		SSL_set_connect_state(ssl);
 		return ssl;
 	}

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/buf.h"
-#include "base/tls_groups.h"
+#include "base/tls_client.h"
 #include "wire/http/confined.h"
 #include "wire/http/curl_setup.h"
 #include "wire/tls/first_write.h"
@@ -44,7 +44,7 @@ static CURLcode prepare_tls(CURL *easy, void *context, void *unused)
 {
 	SSL_CTX_set1_cert_store(context, SSL_CTX_get_cert_store(authorities_context()));
 	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
-	tls_groups_offer(context);
+	tls_client_offer_groups(context);
 	first_write_watch(context);
 	return CURLE_OK;
 }

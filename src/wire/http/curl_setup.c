@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/ca_file.h"
-#include "base/tls_groups.h"
+#include "base/tls_client.h"
 
 static void init_library(void)
 {
@@ -35,7 +35,7 @@ void curl_handle_distrust_system(CURL *easy)
 
 static CURLcode prepare_tls(CURL *easy, void *context, void *unused)
 {
-	tls_groups_offer(context);
+	tls_client_offer_groups(context);
 	return CURLE_OK;
 }
 

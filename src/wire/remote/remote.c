@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/lexer.h"
-#include "base/tls_groups.h"
+#include "base/tls_client.h"
 
 /* A POP3 server sends a message's lines as they are. */
 #define LINE_MAX_BYTES MIB(64)
@@ -17,11 +17,9 @@
 
 struct error *remote_trust_new(struct op *op, struct slice ca_pem, SSL_CTX **ret_trust)
 {
-	SSL_CTX *trust = SSL_CTX_new(TLS_client_method());
+	SSL_CTX *trust = tls_client_context_new();
 	if (!trust)
 		return op_fail(op, ERR_INTERNAL, "OpenSSL is out of memory");
-	tls_groups_offer(trust);
-	SSL_CTX_set_min_proto_version(trust, TLS1_2_VERSION);
 	SSL_CTX_set_verify(trust, SSL_VERIFY_PEER, NULL);
 	X509_STORE_set_flags(SSL_CTX_get_cert_store(trust), X509_V_FLAG_PARTIAL_CHAIN);
 	bool has_some = !ca_pem.len && SSL_CTX_set_default_verify_paths(trust);
@@ -48,8 +46,7 @@ struct error *remote_start_tls(
 	/* Nor may capabilities from before it (RFC 9051 6.2.1). */
 	remote->capabilities.len = 0;
 	SSL *ssl = SSL_new(login->trust);
-	if (!ssl || !(X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) ||
-			    (SSL_set1_host(ssl, host) && SSL_set_tlsext_host_name(ssl, host)))) {
+	if (!ssl || !tls_client_expect_host(ssl, host)) {
 		SSL_free(ssl);
 		return op_fail(op, ERR_INTERNAL, "cannot prepare TLS");
 	}

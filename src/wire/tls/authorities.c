@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "base/ca_file.h"
 #include "base/hash_map.h"
-#include "base/tls_groups.h"
+#include "base/tls_client.h"
 
 struct loaded {
 	SSL_CTX *context; /* NULL: the file cannot be read */
@@ -52,9 +52,8 @@ static void add_system(struct arena *arena, SSL_CTX *context)
 
 static SSL_CTX *load(struct arena *arena, const char *ca_file)
 {
-	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+	SSL_CTX *context = tls_client_context_new();
 	if (!context || SSL_CTX_dane_enable(context) <= 0 ||
-		!SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) ||
 		(ca_file && !SSL_CTX_load_verify_file(context, ca_file))) {
 		SSL_CTX_free(context);
 		ERR_clear_error();
@@ -64,7 +63,6 @@ static SSL_CTX *load(struct arena *arena, const char *ca_file)
 	if (!ca_file)
 		add_system(arena, context);
 	ERR_clear_error();
-	tls_groups_offer(context);
 	SSL_CTX_dane_set_flags(context, DANE_FLAG_NO_DANE_EE_NAMECHECKS); /* RFC 7672 3.1.1 */
 	SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
 	return context;

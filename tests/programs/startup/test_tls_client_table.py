@@ -251,7 +251,7 @@ def database(site):
 
 WITHOUT_ROW = {
     "is a layer below the rows": "wire/http/curl_setup wire/http/http wire/http/confined_child wire/imap/client "
-    "wire/remote/remote wire/s3/transfer wire/tls/authorities",
+    "base/tls_client wire/remote/remote wire/s3/transfer wire/tls/authorities",
     "makes no TLS connection": "net/pem_file programs/holdfastctl/ctl_client programs/holdfastctl/mail/sendmail",
     "only reads the client's own certificate": "storage/bus/rabbitmq/rabbitmq_identity",
     "is in test_certificate_table.py": "mta/transport/sts_fetch wire/smtp/link",
@@ -263,6 +263,7 @@ def test_every_client_has_a_row():
         "TLS_(?:client_)?method|curl_easy_init|amqp_ssl_socket_new|ldap_initialize|PQconnect\\w*|redisInitiateSSL\\w*"
     )
     layers = "curl_handle_new|http_client_new|https_send|imap_client_open|remote_trust_new|s3_new|tunnel_open"
+    layers += "|tls_client_context_new"
     tried = {file for files in ROWS.values() for file in files}
     assert callers_of(f"{libraries}|{layers}") == tried | set(" ".join(WITHOUT_ROW.values()).split())
 

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/host.h"
 #include "base/secret_file.h"
-#include "base/tls_groups.h"
+#include "base/tls_client.h"
 
 /* Queue length limits, which bound what piles up on the broker when a node stops consuming. */
 #define WATCH_LENGTH_MAX 10000
@@ -86,7 +86,7 @@ static struct error *set_up_tls(struct op *op, const struct rabbitmq_options *op
 	const char *host, amqp_socket_t *socket)
 {
 	SSL_CTX *context = amqp_ssl_socket_get_context(socket);
-	tls_groups_offer(context);
+	tls_client_offer_groups(context);
 	amqp_ssl_socket_set_verify_peer(socket, 1);
 	bool is_trusting = options->tls_ca ? amqp_ssl_socket_set_cacert(
 						     socket, ca_file_current(options->tls_ca)) == 0

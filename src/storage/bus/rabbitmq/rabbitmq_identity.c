@@ -3,10 +3,10 @@
 
 #include "storage/bus/rabbitmq/rabbitmq_private.h"
 
-#include <openssl/err.h>
 #include <openssl/ssl.h>
 
 #include "base/health.h"
+#include "net/pem_file.h"
 
 HEALTH_SIGNAL(pair_fails, HEALTH_NODES, 2,
 	"the old client certificate for RabbitMQ is still in use, until the next restart",
@@ -17,16 +17,9 @@ static struct mutex lock = MUTEX_INIT;
 
 static struct error *read_pair(struct op *op, const struct rabbitmq_options *options)
 {
-	/* With a passphrase given, an encrypted key fails instead of making OpenSSL prompt. */
-	static char no_passphrase[] = "";
 	SSL_CTX *fresh = SSL_CTX_new(TLS_client_method());
-	if (fresh)
-		SSL_CTX_set_default_passwd_cb_userdata(fresh, no_passphrase);
-	if (!fresh || SSL_CTX_use_certificate_chain_file(fresh, options->tls_certificate) != 1 ||
-		SSL_CTX_use_PrivateKey_file(fresh, options->tls_key, SSL_FILETYPE_PEM) != 1 ||
-		SSL_CTX_check_private_key(fresh) != 1) {
+	if (!fresh || pem_use_identity(op, fresh, options->tls_certificate, options->tls_key)) {
 		SSL_CTX_free(fresh);
-		ERR_clear_error();
 		return op_fail(op, ERR_UNAVAILABLE,
 			"bus.tls_certificate and bus.tls_key are not a valid pair");
 	}
