@@ -160,7 +160,7 @@ def monitor_and_imports(site):
     run("import", "domain", "example.com", old.host, "--port", old.port, "--ca", site.ca, *oauth)
 
 
-@row("jobs/migrate/imap/importing")
+@row("jobs/migrate/imap/import_mailbox")
 def uidls(site):
     """The import reads them after the mail. It gets that from this server, whose own certificate is right."""
     pop3, own = site.endpoint("UIDLs", "pop3"), site.authorities / "own"

@@ -1,6 +1,8 @@
 #pragma once
 
-/* Private to jobs/migrate. "The source" is the other IMAP server, also for an export. */
+/* Private to jobs/migrate. "The source" is the other IMAP server, also for an export. A function
+ * with the parameter `ret_of_source` sets it if the source has caused the error, and not our own
+ * store. */
 
 #include "base/hash_map.h"
 #include "jobs/migrate/imap/import.h"
@@ -215,6 +217,9 @@ MUST_CHECK struct error *source_ask_strings(struct op *op, struct source *source
  * literal. */
 MUST_CHECK struct error *source_read_content(struct op *op, struct source *source,
 	struct source_message *messages, size_t count, size_t most);
+
+/* Parses the message's date into microseconds since 1970. False: it is malformed. */
+bool source_date(const struct source_message *message, uint64_t *ret_us);
 
 /* Like source_select, but for writing, and it creates the mailbox if necessary. */
 MUST_CHECK struct error *source_make(struct op *op, struct source *source,
@@ -518,7 +523,7 @@ MUST_CHECK struct error *gmail_copy(struct op *op, struct importing *importing,
 /* ---- sync.c ---- */
 
 /* Finds the imported messages that have vanished from their mailboxes at the source. It changes the
- * selected mailbox. *ret_of_source: the source caused the error. */
+ * selected mailbox. */
 MUST_CHECK struct error *sync_prepare(
 	struct op *op, struct importing *importing, bool *ret_of_source);
 
@@ -612,29 +617,71 @@ MUST_CHECK struct error *uidls_fetch(struct op *op, const struct import_config *
 MUST_CHECK struct error *uidls_match(struct op *op, const struct import_config *config,
 	const struct source_uidls *uidls, bool mirrors, struct import_report *report);
 
-/* ---- export_batch.c ---- */
+/* ---- steps.c ---- */
 
-/* Lists the account's mailboxes, and decides on the remote mailbox for each. */
-MUST_CHECK struct error *export_list(struct op *op, struct importing *importing);
-
-/* Finds the messages that the other server lacks, or those to compare, and counts the rest above
- * our UID `after`. On entry, work.uids are the other server's. *ret_of_source: the other server
- * caused the error. */
-MUST_CHECK struct error *export_begin(struct op *op, struct importing *importing, uint32_t after,
-	struct import_report *report, bool *ret_of_source);
-
-/* Exports the next batch. */
-MUST_CHECK struct error *export_batch(struct op *op, struct importing *importing,
-	struct import_report *report, bool *ret_of_source);
-
-/* ---- importing.c ---- */
-
-/* The maximum messages per step, and the maximum bytes of them in memory at a time. */
+/* The maximum number of messages in one step, and the maximum bytes of them in memory at a time. */
 #define BATCH_MESSAGES 50
 #define BATCH_BYTES MIB(4)
 
+/* The decoded cursor: a mailbox's key, whether it is done, its last processed UID, and the
+ * UIDVALIDITY of that UID. Cursors of older releases have UIDVALIDITY 0, which matches any. */
+struct import_position {
+	struct slice key;
+	bool is_done;
+	uint32_t uid;
+	uint32_t uidvalidity;
+};
+
+/* Fills importing->work with the UIDs of the mailbox that has just been selected. If its
+ * UIDVALIDITY has changed, the cursor's UID means nothing, so `reached` is reset. */
+MUST_CHECK struct error *work_list_uids(
+	struct op *op, struct importing *importing, struct import_position *reached);
+
+/* Handles an error from opening the current mailbox. It reports the mailbox as failed and returns
+ * NULL if the mailbox is to be skipped, and otherwise returns `err`. */
+MUST_CHECK struct error *work_not_opened(struct op *op, struct importing *importing,
+	struct import_report *report, struct error *err, bool *ret_of_source);
+
 /* True if this error from opening a mailbox means that the mailbox is skipped. */
 bool import_gives_up_mailbox(const struct importing *importing, const struct error *err);
+
+/* ---- fetch_batch.c ---- */
+
+/* Imports or compares the next batch of the current mailbox. */
+MUST_CHECK struct error *fetch_batch(struct op *op, struct importing *importing,
+	struct import_report *report, bool *ret_of_source);
+
+/* ---- export.c ---- */
+
+/* Lists the account's mailboxes that the patterns select, and decides on the remote mailbox for
+ * each. */
+MUST_CHECK struct error *export_list(struct op *op, struct importing *importing);
+
+/* Opens the remote mailbox, and puts the messages to export or compare into importing->work. It
+ * sets *ret_is_open unless the mailbox is skipped. */
+MUST_CHECK struct error *export_enter_mailbox(struct op *op, struct importing *importing,
+	struct source_mailbox *mailbox, struct import_position *reached,
+	struct import_report *report, bool *ret_is_open, bool *ret_of_source);
+
+/* Exports the next batch of the current mailbox. */
+MUST_CHECK struct error *export_batch(struct op *op, struct importing *importing,
+	struct import_report *report, bool *ret_of_source);
+
+/* ---- import_mailbox.c ---- */
+
+/* Opens the source's mailbox, and puts the messages to import or compare into importing->work. It
+ * sets *ret_is_open unless the mailbox is skipped. */
+MUST_CHECK struct error *import_enter_mailbox(struct op *op, struct importing *importing,
+	struct source_mailbox *mailbox, struct import_position *reached,
+	struct import_report *report, bool *ret_is_open, bool *ret_of_source);
+
+/* Completes the current mailbox after its last batch. A comparison does not call this. */
+MUST_CHECK struct error *import_finish_mailbox(
+	struct op *op, struct importing *importing, struct import_report *report);
+
+/* Completes the import or its comparison after the last mailbox. */
+MUST_CHECK struct error *import_finish(
+	struct op *op, struct importing *importing, struct import_report *report);
 
 /* Returns true if the import takes from this mailbox only the mail that is in no other folder. A
  * folder that keeps its UIDs must have all its messages. */
@@ -643,6 +690,16 @@ static inline bool import_takes_own_mail(
 {
 	return mailbox->view && !importing->request.keeps_uids;
 }
+
+/* ---- findings.c ---- */
+
+/* Reports a finding without counting it. */
+void import_add_finding(
+	struct op *op, struct import_report *report, const struct import_finding *finding);
+
+/* Counts `count` messages of the current mailbox as processed and as `what`, with one finding. */
+void import_report_several(struct op *op, const struct importing *importing,
+	struct import_report *report, enum import_count what, size_t count, const char *why);
 
 /* Counts and reports a message that cannot be copied, or that differs. */
 void import_report_message(struct op *op, const struct importing *importing,
@@ -656,6 +713,3 @@ void import_report_dated(struct op *op, const struct importing *importing,
 /* Counts and reports a finding that is not about one message. */
 void import_note(struct op *op, struct import_report *report, enum import_count what,
 	const char *format, ...) PRINTF_LIKE(4, 5);
-
-/* Parses the message's date into microseconds since 1970. False: it is malformed. */
-bool source_date(const struct source_message *message, uint64_t *ret_us);

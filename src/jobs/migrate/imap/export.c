@@ -306,7 +306,9 @@ static void report_extra_messages(struct op *op, const struct mailbox_work *work
 				SLICE_ARG(work->from->name), more));
 }
 
-struct error *export_begin(struct op *op, struct importing *importing, uint32_t after,
+/* Finds the messages that the other server lacks, or those to compare, and counts the rest above
+ * our UID `after`. On entry, work.uids are the other server's. */
+static struct error *choose_messages(struct op *op, struct importing *importing, uint32_t after,
 	struct import_report *report, bool *ret_of_source)
 {
 	const struct import_config *config = &importing->config;
@@ -345,6 +347,36 @@ struct error *export_begin(struct op *op, struct importing *importing, uint32_t 
 	TRY(find_unclaimed(op, importing, &known.there, there, there_count));
 	*ret_of_source = false;
 	return NULL;
+}
+
+static struct error *select_there(
+	struct op *op, struct importing *importing, struct source_mailbox *mailbox)
+{
+	struct mailbox_work *work = &importing->work;
+	work->kept.arena = &work->arena;
+	if (!importing->config.only_compares)
+		return source_make(
+			op, &importing->source, mailbox, &work->kept, &work->uidvalidity);
+	if (!mailbox->is_there)
+		return op_fail(op, ERR_NOT_FOUND, "it has not been exported");
+	return source_select(op, &importing->source, mailbox, NULL, &work->uidvalidity);
+}
+
+struct error *export_enter_mailbox(struct op *op, struct importing *importing,
+	struct source_mailbox *mailbox, struct import_position *reached,
+	struct import_report *report, bool *ret_is_open, bool *ret_of_source)
+{
+	if (mailbox->fault) {
+		import_report_message(op, importing, report, IMPORT_FAILED, 0, mailbox->fault);
+		return NULL;
+	}
+	struct error *err = select_there(op, importing, mailbox);
+	if (!err)
+		err = work_list_uids(op, importing, reached);
+	if (err)
+		return work_not_opened(op, importing, report, err, ret_of_source);
+	*ret_is_open = true;
+	return choose_messages(op, importing, reached->uid, report, ret_of_source);
 }
 
 /* ---- Exporting ---- */
