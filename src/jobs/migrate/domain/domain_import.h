@@ -57,7 +57,7 @@ MUST_CHECK struct error *import_secret_list(
 
 /* ---- progress.c ---- */
 
-/* The values are stored. */
+/* The numbers of these states are stored, so they must not change. */
 enum user_import_state { USER_UNCOUNTED, USER_COUNTED, USER_DONE, USER_FAILED, USER_SKIPPED };
 
 struct user_progress {
@@ -79,7 +79,8 @@ struct chosen_user {
 MUST_CHECK struct error *user_progress_begin(struct op *op, struct engine *engine, struct uuid run,
 	struct slice host, const struct chosen_user *users, size_t count);
 
-/* Replaces the user's report by the statement that the operator wants no import. */
+/* Marks the user as skipped, which means that the operator wants no import for the user. This
+ * replaces the user's report, unless that lists messages that failed. */
 MUST_CHECK struct error *user_progress_skip(
 	struct op *op, struct engine *engine, struct account_id account);
 
@@ -126,7 +127,8 @@ MUST_CHECK struct error *domain_import_open(struct op *op,
 /* Interrupts the users' imports, and waits for their threads. Accepts NULL. */
 void domain_import_close(struct domain_import *import);
 
-/* Keeps the imports going for about half a second; they continue between the calls. */
+/* Schedules the users' imports for about half a second. Their threads keep running between the
+ * calls. */
 MUST_CHECK struct error *domain_import_step(
 	struct op *op, struct domain_import *import, bool *ret_more);
 

@@ -2,7 +2,7 @@
 
 #include "jobs/migrate/domain/domain_import.h"
 
-/* A new layout needs a new number. */
+/* This is the version of the stored encoding. Increase it when the layout changes. */
 #define FORM 1
 
 struct slice domain_plan_encode(struct arena *arena, const struct domain_plan *plan)

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Inside migrate/domain only. */
+/* This header is private to jobs/migrate/domain. */
 
 #include <stdatomic.h>
 
@@ -18,7 +18,7 @@ struct credentials *credentials_new(
 	const struct domain_plan *plan, struct slice secret, const atomic_bool *is_cancelled);
 void credentials_free(struct credentials *credentials);
 
-/* The request for one user. It borrows from both arguments. */
+/* Returns the import request for one user. The request borrows from both arguments. */
 struct import_request credentials_request(
 	const struct credentials *credentials, const struct chosen_user *user);
 
@@ -36,10 +36,10 @@ MUST_CHECK struct error *user_progress_put(struct op *op, struct engine *engine,
 
 /* ---- run.c, turn.c ---- */
 
-/* The longest that a user waits for another turn. */
+/* A user whom the source throttles waits at most this long for the next turn. */
 #define THROTTLED_MAX_US (3600 * US_PER_S)
 
-/* What the scheduler knows of a user's progress. */
+/* The part of a user's progress that run.c needs to schedule turns and to add up totals. */
 struct user_summary {
 	uint8_t state;
 	uint64_t total, retry_us;
@@ -79,12 +79,11 @@ struct domain_import {
 
 	struct mutex lock; /* guards the members below */
 	struct condition changed;
-	uint64_t asked,
-		/* The messages that the turns have processed, and that the rate limit has
-		 * allowed. */
-		paced;
-	bool awaits_turn; /* the pool has refused a turn */
-	/* The last users who have logged in, the latest first. */
+	uint64_t asked;   /* the number of messages that the turns have processed */
+	uint64_t paced;   /* how many of those the rate limit has allowed */
+	bool awaits_turn; /* a user is due, but the pool (imap/pool.h) has refused another turn */
+	/* The last users who have logged in, the latest first. When a login is refused, theirs are
+	 * tried, to distinguish an outage from a refusal of one user. */
 	const struct domain_user *admitted[3];
 	unsigned refusals;   /* the number of refused logins */
 	char *first_refusal; /* on the heap */
@@ -92,7 +91,7 @@ struct domain_import {
 
 struct user_summary user_summary_of(const struct user_progress *progress);
 
-/* The caller holds the lock. */
+/* Moves the user to the front of import->admitted. The caller holds the import's lock. */
 void domain_import_note_login(struct domain_import *import, const struct domain_user *user);
 
 /* The main function of a turn's thread. `argument` is the struct turn. */

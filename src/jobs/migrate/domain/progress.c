@@ -21,7 +21,8 @@ static struct slice finding_key(struct arena *arena, uint32_t number)
 	return buf_as_slice(&key);
 }
 
-/* The row that is replaced may come from a node with a faster clock. */
+/* Returns a version above that of the stored row, which may come from a node with a faster
+ * clock. */
 static struct error *next_version(
 	struct op *op, struct engine *engine, struct account_id account, uint64_t *ret_version)
 {
@@ -109,7 +110,8 @@ struct error *user_progress_skip(struct op *op, struct engine *engine, struct ac
 	struct user_progress before;
 	bool is_found;
 	TRY(user_progress_get(op, engine, account, &is_found, &before));
-	/* A report that names missing mail must not be replaced. */
+	/* The earlier report is kept if it lists messages that failed, because they are still
+	 * missing. */
 	if (before.counts[IMPORT_MESSAGES] && before.counts[IMPORT_FAILED])
 		return NULL;
 

@@ -1,4 +1,6 @@
-/* Decides which users of a domain have a turn, and adds up their progress. */
+/* Schedules the import of a domain. A turn is a thread that imports one user (turn.c), and at most
+ * plan.at_once turns run at a time. The task's own thread runs this file: it starts a turn for each
+ * user who is due, applies the task's rate limit for all turns, and adds up the users' progress. */
 
 #include <stdlib.h>
 
@@ -9,8 +11,8 @@
 #define USERS_PER_PAGE 500
 #define STEP_NS (500 * NS_PER_MS)
 #define POOL_POLL_NS (50 * NS_PER_MS)
-/* The import stops if its first logins are all refused. Wrong credentials fail for every user, and
- * the source may then block this host or the master user. */
+/* The import stops after this many refused logins if no login has succeeded. Wrong credentials fail
+ * for every user, and the source may then block this host or the master user. */
 #define REFUSALS_MAX 10
 
 struct user_summary user_summary_of(const struct user_progress *progress)
@@ -36,6 +38,8 @@ void domain_import_note_login(struct domain_import *import, const struct domain_
 
 /* ---- Opening ---- */
 
+/* Adds a user's name at the source to import->old_names. A name that several users have maps to the
+ * nil account. */
 static void note_old_name(
 	struct op *op, struct domain_import *import, struct slice name, struct account_id account)
 {
@@ -44,6 +48,8 @@ static void note_old_name(
 		*kept = account;
 }
 
+/* Adds the user to the import if the user's progress belongs to this run. The old names of users of
+ * earlier runs are kept too, because an ACL may name them. */
 static struct error *load_user(
 	struct op *op, struct domain_import *import, const struct user_info *user)
 {
@@ -141,8 +147,10 @@ void domain_import_close(struct domain_import *import)
 
 /* ---- Turns. The caller holds the lock. ---- */
 
-/* Returns the first user who is not counted yet, or else the first who is due. A retry time that is
- * too far ahead is ignored, because it comes from a clock that has since been corrected. */
+/* Returns the next user to get a turn, or NULL. Users whose messages are not counted yet come
+ * first, so that the total is known early. A user who waits for a retry is skipped, unless the wait
+ * exceeds THROTTLED_MAX_US, because such a time comes from a clock that has since been
+ * corrected. */
 static struct domain_user *next_user(struct domain_import *import)
 {
 	const uint64_t now_us = clock_realtime_us();
@@ -180,7 +188,8 @@ static void start_turn(struct domain_import *import, struct turn *turn)
 	}
 }
 
-/* Returns false if every user's import has ended. */
+/* Joins the threads of the turns that have ended, and starts new turns in the free slots. Returns
+ * false if every user's import has ended. */
 static bool give_turns(struct domain_import *import)
 {
 	import->awaits_turn = false;
@@ -204,7 +213,8 @@ static bool give_turns(struct domain_import *import)
 
 /* ---- Steps ---- */
 
-/* Returns when a turn has asked for the rate limit or has ended, or at `until_ns`. */
+/* Starts turns, and then waits until a turn calls pace() or ends, or until `until_ns`.
+ * *ret_messages is the number of processed messages that the rate limit has not yet allowed. */
 static struct error *attend(struct op *op, struct domain_import *import, uint64_t until_ns,
 	uint64_t *ret_messages, bool *ret_more)
 {
@@ -236,6 +246,8 @@ struct error *domain_import_step(struct op *op, struct domain_import *import, bo
 	return NULL;
 }
 
+/* A user who has been removed or taken into another import since the plan was made counts as
+ * failed. */
 struct domain_totals domain_import_totals(struct domain_import *import)
 {
 	const uint64_t missing = import->plan.user_count - import->user_count;

@@ -7,22 +7,24 @@
 #include "mail/store/content/room.h"
 #include "users/directory/accounts.h"
 
-/* Each wait before a retry is as long as the errors have lasted so far, within these bounds. */
+/* The wait before a retry equals the time since the first error, within these bounds. */
 #define RETRY_FIRST_US (US_PER_S / 5)
 #define RETRY_MAX_US (30 * US_PER_S)
 #define THROTTLED_FIRST_US (2 * US_PER_S)
 /* Google's daily limit ends within a day, so throttling that lasts longer has another cause. */
 #define THROTTLED_GIVE_UP_US (3 * 86400 * US_PER_S)
 
-/* A new turn lists the account again, which is a turn's longest step. So a turn lasts this many
- * times as long as that step before it yields to an import that has no turn. */
+/* A turn yields to another domain's import that has no turn only after it has run this many times
+ * as long as its longest step. The reason is that every new turn must list the account again, which
+ * is the slowest step. */
 #define SLICE_FACTOR 10
 #define SLICE_MIN_NS (10 * NS_PER_S)
 
 struct work {
 	struct domain_import *import;
 	struct domain_user *user;
-	struct user_progress progress; /* as it is stored, but without its cursor and trouble */
+	/* A copy of the stored progress; its row's `cursor` and `trouble` are not valid. */
+	struct user_progress progress;
 	struct buf cursor;
 	struct importing *importing;
 	struct arena arena; /* holds the findings of one step */
@@ -39,8 +41,8 @@ static bool goes_on(void *context)
 	return !((struct work *)context)->import->is_stopping;
 }
 
-/* Only the task's own thread may call the rate limiter, so a turn waits until that thread has paced
- * the turn's messages. */
+/* Waits until the rate limit allows these messages. Only the task's own thread may call the rate
+ * limiter, so the turn passes the number to that thread (see domain_import_step). */
 static bool pace(void *context, size_t messages)
 {
 	struct domain_import *import = ((struct work *)context)->import;
@@ -252,7 +254,8 @@ static void note_refusal(struct work *work, const struct error *err)
 		import->first_refusal = heap_cstr(slice_from_cstr(err->message));
 }
 
-/* An error means that nothing could be stored. */
+/* Runs one step and stores its outcome, which may be a failure. An error means that the outcome
+ * could not be stored. */
 static struct error *step(struct op *op, struct work *work, bool *ret_more)
 {
 	struct user_progress next = work->progress;

@@ -40,7 +40,8 @@ static bool is_known_title(struct slice title)
 	return !rest.len;
 }
 
-/* A mistyped first row such as "newman,paul" must not pass for titles that reverse the columns. */
+/* Matches only a whole word, because a mistyped first row such as "newman,paul" must not be taken
+ * for titles that reverse the columns. */
 static bool starts_with_word(struct slice title, struct slice word)
 {
 	return slice_starts_with_nocase(title, word) &&
@@ -59,7 +60,8 @@ static int side_of(struct slice title)
 		 slice_equal_nocase(title, SLICE("from")));
 }
 
-/* Among further columns, "New password" and "Newsletter" must not pass for the new address. */
+/* Like side_of(), but the whole title must match, so that further columns such as "New password"
+ * and "Newsletter" are not taken for the new address. */
 static int exact_side_of(struct slice title)
 {
 	return is_known_title(title) ? side_of(title) : 0;
@@ -140,7 +142,8 @@ static struct error *read_loose_header(
 		return NULL;
 	}
 
-	/* The wrong order could give one user another's mail. */
+	/* The titles decide the order of the columns, because the wrong order could give one user
+	 * another's mail. */
 	const int first = side_of(csv_trim(layout->header.cells[0])),
 		  second = side_of(csv_trim(layout->header.cells[1]));
 	if (layout->columns > 2 || first == second)

@@ -5,7 +5,8 @@
 #include "mail/model/flags.h"
 #include "jobs/migrate/flag_list.h"
 
-/* More than the server accepts for one message, so reaching this limit is always reported. */
+/* This limit is above what the server accepts for one message, so flags that are cut off here
+ * always cause a reported failure. */
 #define FLAG_BYTES_MAX KIB(16)
 
 #define MOZILLA_EXPUNGED 0x0008

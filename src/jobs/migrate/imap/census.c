@@ -128,7 +128,8 @@ static int by_location(const void *left, const void *right)
 	return (a->uid > b->uid) - (a->uid < b->uid);
 }
 
-/* The context points at the sighting of the next message. */
+/* Sets the ids of the fetched messages' sightings to a hash of their content. `context` points to a
+ * cursor in an array of those sightings. */
 static struct error *identify(
 	struct op *op, void *context, const struct source_message *messages, size_t count)
 {

@@ -41,7 +41,7 @@ static struct error *find_here(struct op *op, const struct import_config *config
 		op, config->store, config->account, mailbox, &uids, ret_message, &count);
 	if (!err && count)
 		err = mailbox_snapshot(op, config->store, config->account, mailbox, ret_snapshot);
-	/* ERR_NOT_FOUND: the mailbox was deleted, and the message with it. */
+	/* ERR_NOT_FOUND means that the mailbox was deleted, and the message with it. */
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	if (err || !count)

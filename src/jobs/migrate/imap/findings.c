@@ -2,7 +2,7 @@
 
 #include "jobs/migrate/imap/import_private.h"
 
-/* Reports about an export name our UIDs. */
+/* Returns the UID to show for a source's UID. The comparison of an export shows our UID instead. */
 static uint32_t shown_uid(const struct mailbox_work *work, uint32_t uid)
 {
 	for (size_t i = work->next; work->ours && i < work->uid_count; i++)

@@ -82,7 +82,8 @@ static struct error *find_listed(
 		       : NULL;
 }
 
-/* The name that a domain's import has for the account at this host; empty if it has none. */
+/* Finds the name that a domain's import has recorded for the account at this host. The name is
+ * empty if there is none. */
 static struct error *find_listed_name(
 	const struct naming *n, struct account_id account, struct slice *ret_name)
 {
@@ -147,7 +148,8 @@ static struct error *find_user(const struct naming *n, struct slice name,
 	if (!ID_IS_NIL(account) && !ID_EQUAL(ret_entry->account, account))
 		return in_doubt(n->op, "its user has been removed");
 
-	/* A user may import the folders that a colleague has shared with that user. */
+	/* The importing user needs no confirmation as a grantee, because a user may import the
+	 * folders that a colleague has shared with that user. */
 	const bool is_heir =
 		!n->config->old_names && ID_EQUAL(ret_entry->account, n->config->account);
 	return is_listed || is_heir ? NULL : confirm_user(n, name, ret_entry, earlier != NULL);

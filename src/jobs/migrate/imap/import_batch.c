@@ -12,7 +12,7 @@
 
 /* ---- The target mailbox ---- */
 
-/* Matches by special use, because their "Sent Items" is our "Sent". */
+/* Finds a mailbox by its special use, because the source's "Sent Items" is our "Sent". */
 static const struct mailbox_status *with_use(const struct mailbox_list *list, uint32_t use)
 {
 	for (size_t i = 0; use && i < list->count; i++)
@@ -53,7 +53,8 @@ static struct error *put_source(struct op *op, const struct importing *importing
 		op, importing->config.store, importing->config.account, work->record, &now);
 }
 
-/* The record names the target by id, so it stays the target after a rename here. */
+/* Finds or creates the target mailbox. The record has the target's id, so a target that is renamed
+ * here stays the target. */
 static struct error *find_target(struct op *op, struct importing *importing)
 {
 	struct mailbox_work *work = &importing->work;
@@ -151,7 +152,8 @@ static struct error *note_known(struct op *op, void *context, const struct recor
 	return NULL;
 }
 
-/* The source may have renumbered the mailbox after sync_prepare(). */
+/* Adds a record of an earlier UIDVALIDITY to the vanished messages, because the source may have
+ * renumbered the mailbox after sync_prepare(). */
 static struct error *note_former(struct op *op, void *context, const struct record *record)
 {
 	struct known *known = context;
@@ -212,7 +214,7 @@ static void take_flags(
 	append->keywords = keywords;
 }
 
-/* Reports what a stored message may lack. */
+/* Reports the flags and NUL bytes that the stored copy of a message may lack. */
 static void report_losses(struct op *op, struct importing *importing,
 	const struct source_message *message, struct import_report *report)
 {

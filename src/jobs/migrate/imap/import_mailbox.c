@@ -266,7 +266,8 @@ static void report_unchosen(
 	}
 }
 
-/* An import that has copied nothing must not look like a success. */
+/* Reports the mail that the import could not see or was told to leave out, so that an import that
+ * has copied nothing does not look like a success. */
 static void report_left_out(
 	struct op *op, const struct source *source, struct import_report *report)
 {

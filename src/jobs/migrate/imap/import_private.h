@@ -1,8 +1,8 @@
 #pragma once
 
-/* Private to jobs/migrate. "The source" is the other IMAP server, also for an export. A function
- * with the parameter `ret_of_source` sets it if the source has caused the error, and not our own
- * store. */
+/* This header is private to jobs/migrate. "The source" is the other IMAP server, also for an
+ * export, and "here" is this server. A function with the parameter `ret_of_source` sets it to true
+ * if the source has caused the error, and not our own store. */
 
 #include "base/hash_map.h"
 #include "jobs/migrate/imap/import.h"
@@ -21,12 +21,13 @@ extern struct import_limits import_limits;
 
 /* ---- names.c ---- */
 
-/* In the order of RFC 2342. */
+/* The kinds of namespace, in the order of the NAMESPACE response (RFC 2342). */
 enum source_space { SPACE_OWN, SPACE_OTHER_USERS, SPACE_SHARED };
 
-/* A view is a folder that shows the mail of other folders. The import takes from each kind of view
- * only the mail that the kinds listed before it lack. */
-enum source_view { VIEW_NONE, VIEW_ALL, VIEW_MARKED /* \Flagged or \Important */ };
+/* A view is a folder that shows the mail of other folders, such as Gmail's All Mail. The import
+ * takes a message from an \All view only if no ordinary folder has it, and from a \Flagged or
+ * \Important view only if no \All view has it either. */
+enum source_view { VIEW_NONE, VIEW_ALL, VIEW_MARKED };
 
 struct source_mailbox {
 	struct slice key;  /* the mailbox's name in the cursor, and the sort key */
@@ -44,7 +45,7 @@ struct source_mailbox {
 	enum source_space space;
 	struct slice below; /* `own` without the prefix of another namespace */
 	const char *fault;  /* why the mailbox cannot be copied, or NULL */
-	/* For an export only. */
+	/* The members below are for an export. `here` is our mailbox. */
 	struct mailbox_id here;
 	bool is_there;  /* the other server already has the mailbox */
 	bool is_paired; /* an earlier import or export linked the two */
@@ -54,7 +55,8 @@ struct source_mailbox {
 void source_name(struct arena *arena, const struct import_request *request,
 	const struct imap_namespaces *namespaces, char delimiter, struct source_mailbox *mailbox);
 
-/* Gives each chosen mailbox a valid and unique path, or else a fault. */
+/* Gives each chosen mailbox a valid and unique path. A mailbox that cannot have one gets a
+ * fault. */
 void source_settle_paths(
 	struct op *op, struct arena *arena, struct source_mailbox *mailboxes, size_t count);
 
@@ -90,7 +92,8 @@ struct importing;
 
 struct source_message {
 	uint32_t uid;
-	/* Why the message cannot be copied, in words that never change, or NULL. */
+	/* Why the message cannot be copied, or NULL. The text is our own and constant, so that a
+	 * move can recognise the same fault in its next pass. */
 	const char *fault;
 	const char *refusal; /* the source's own words for the fault; may be NULL */
 	bool is_gone;        /* the message has been expunged since it was listed */
@@ -98,7 +101,7 @@ struct source_message {
 	bool is_refused;     /* the source has refused the message with another failure */
 	uint64_t gmail_id;   /* 0: none */
 	const struct gmail_original *original; /* if set, the message's content is not fetched */
-	bool has_facts;                        /* the flags, date and size are set */
+	bool has_facts; /* the flags, date and size, which are called its facts, have been read */
 	struct slice *flags;
 	size_t flag_count;
 	struct slice date; /* in IMAP's format */
@@ -109,9 +112,11 @@ struct source_message {
 	bool may_lack_nul;    /* a 0x80 in the content may stand for NUL */
 };
 
-/* Commands that are pipelined before their responses are needed, and those responses. */
+/* The commands that source_ask_ahead() sends in a pipeline, and their responses, which are kept
+ * until they are needed. */
 struct asking_ahead {
-	/* While this is set, source_ask_strings() only collects commands. */
+	/* While this is set, source_ask_strings() sends nothing, and only collects the commands
+	 * about this mailbox. */
 	const struct source_mailbox *about;
 	struct question *questions;
 	size_t count;
@@ -129,7 +134,7 @@ struct source {
 	size_t count;
 	struct imap_namespace own; /* the user's prefix and delimiter */
 	struct imap_namespaces namespaces;
-	size_t at_once;  /* see imap_client_append */
+	size_t at_once;  /* the largest message that APPEND sends as a non-synchronizing literal */
 	bool has_binary; /* RFC 3516 */
 	struct slice capabilities;
 	size_t foreign_count;          /* shared mailboxes that are not chosen */
@@ -137,17 +142,19 @@ struct source {
 	uint32_t exists, recent;       /* the selected mailbox's counts when it was opened */
 	const struct source_mailbox *selected;
 	bool is_writable;
-	/* Set by the last source_uids(). `shortfall` is how many messages the source counts but
-	 * does not list. `samples` has a few listed UIDs, or zeros. */
+	/* The last call of source_uids() has set these. `shortfall` is how many messages the source
+	 * counts but does not list. `samples` has a few listed UIDs, or zeros, which are fetched to
+	 * test for an outage. */
 	uint32_t shortfall, samples[SOURCE_SAMPLES];
 	struct imap_throttle throttle;
 	import_token_getter get_token; /* is called with config.context; may be NULL */
 	struct mutex *large_messages;  /* may be NULL */
 	bool reads_labels;             /* Gmail's Important and Starred become flags */
-	/* `gives_up` means that the caller has waited long enough, so messages get a fault even
-	 * during an outage. `has_given_up` is set when that happens. */
+	/* The caller sets `gives_up` once import.give_up has passed. A message that cannot be read
+	 * then gets a fault even during an outage, and `has_given_up` is set. */
 	bool gives_up, has_given_up;
-	/* An import shares the pool's memory, and asks outage.c about refusals. */
+	/* With `is_import`, large messages count against the pool (pool.h), and outage.c checks
+	 * every refusal. `is_probing` is set during that check. */
 	bool is_import, is_probing;
 	bool has_logged_in, has_refused_list;
 	atomic_bool *has_served; /* for an import, as in struct import_config */
@@ -213,8 +220,8 @@ MUST_CHECK struct error *source_read_flags(struct op *op, struct source *source,
 MUST_CHECK struct error *source_ask_strings(struct op *op, struct source *source,
 	const char *command, const char *response, struct slice **ret_strings, size_t *ret_count);
 
-/* Fetches the messages' content. It accepts at most `most` bytes in total, plus one more
- * literal. */
+/* Fetches the messages' content. The source may send at most `most` bytes in total, plus one more
+ * message. */
 MUST_CHECK struct error *source_read_content(struct op *op, struct source *source,
 	struct source_message *messages, size_t count, size_t most);
 
@@ -241,9 +248,9 @@ MUST_CHECK struct error *source_append(struct op *op, struct source *source,
 
 enum refused_thing { REFUSED_COMMAND, REFUSED_MAILBOX, REFUSED_MESSAGE };
 
-/* Fails with ERR_UNAVAILABLE if the source also refuses what worked before. Otherwise the caller
- * must repeat its command once, because an outage may just have ended. Only an import may call
- * this. */
+/* Checks whether a refusal is part of an outage, and fails with ERR_UNAVAILABLE if the source also
+ * refuses commands that worked before. Otherwise the caller must repeat its command once, because
+ * an outage may just have ended. Only an import may call this. */
 MUST_CHECK struct error *source_rule_out_outage(
 	struct op *op, struct source *source, enum refused_thing thing, const char *refusal);
 
@@ -265,7 +272,7 @@ MUST_CHECK struct error *import_judge_login(
 MUST_CHECK struct error *source_uids(
 	struct op *op, struct source *source, uint32_t **ret_uids, size_t *ret_count);
 
-/* Returns "the source counts 3 more messages than it lists". */
+/* Returns a finding's text, such as "the source counts 3 more messages than it lists". */
 const char *source_shortfall_text(struct arena *arena, uint32_t shortfall);
 
 /* Has the message been expunged from the selected mailbox? False if the source does not say. */
@@ -299,7 +306,8 @@ MUST_CHECK struct error *source_fetch(struct op *op, struct source *source, cons
 
 /* ---- census.c ---- */
 
-/* One message in one folder. Equal ids are the same mail; 0 is unknown. */
+/* One message in one folder. Sightings with the same id are the same mail, except that 0 means an
+ * unknown id. */
 struct sighting {
 	uint64_t id;
 	uint32_t uid;
@@ -324,7 +332,7 @@ struct census {
 	size_t count;
 };
 
-/* Reads all of the user's folders, so it changes the selected mailbox. */
+/* Fills the census from all of the user's folders. This changes the selected mailbox. */
 MUST_CHECK struct error *census_take(struct op *op, struct source *source, struct census *census);
 
 /* Frees the census, and resets it to zero. */
@@ -333,15 +341,16 @@ void census_forget(struct census *census);
 /* Returns the number of sightings with this id. */
 size_t census_find(const struct census *census, uint64_t id, const struct sighting **ret_first);
 
-/* Removes from the selected view's UIDs the messages that are in another folder, and counts them in
- * *ret_elsewhere. It also removes messages that have arrived since the census. `done` is NULL, or
- * an import that has finished the other folders; a message that this import missed there stays in
- * the list. */
+/* Removes from the selected view's UIDs the messages that are also in another folder, and counts
+ * them in *ret_elsewhere. It also removes the messages that have arrived since the census. If
+ * `done` is not NULL, it is an import that has finished the other folders, and a message that it
+ * has missed in them is not removed. */
 MUST_CHECK struct error *census_keep_own(struct op *op, struct census *census,
 	const struct source *source, const struct importing *done, uint32_t *uids,
 	size_t *inout_count, size_t *ret_elsewhere);
 
-/* Notes that a message of the current mailbox has been reported as failed. */
+/* Records that a message of the current mailbox has been reported as failed, so that
+ * census_keep_own() does not treat the message as missed. */
 void census_note_failure(struct op *op, struct importing *importing, uint32_t uid);
 
 /* Removes from the work's UIDs the messages that were imported from another view, because release
@@ -364,8 +373,8 @@ bool source_knows_answer(struct source *source, const char *command, const char 
 /* Asks for the status and the details of all chosen mailboxes, in a few round trips. */
 MUST_CHECK struct error *source_ask_ahead(struct op *op, struct source *source);
 
-/* Adds up the messages of the mailboxes that an import accounts for. One whose STATUS is refused
- * counts as empty, so this serves only to show progress. */
+/* Counts the messages that an import will process. A mailbox whose STATUS is refused counts as
+ * empty, so the result is good only for showing progress. */
 MUST_CHECK struct error *source_count_messages(
 	struct op *op, struct source *source, uint64_t *ret_count);
 
@@ -428,14 +437,14 @@ MUST_CHECK struct error *record_each(struct op *op, struct mail_store *store,
 
 /* ---- import_batch.c, compare.c ---- */
 
-/* The mailbox that is being copied. */
+/* The state of the mailbox that is being imported, exported or compared. */
 struct mailbox_work {
 	const struct source_mailbox *from; /* NULL: none */
 	struct uuid record;
 	uint32_t uidvalidity;
 	struct mailbox_id target;
 	bool is_target_new;            /* this import has created the target */
-	bool is_first;                 /* no earlier step has recorded the mailbox */
+	bool is_first;                 /* the mailbox had no record before this step opened it */
 	bool keeps_uids;               /* the target still has the source's UIDs */
 	struct source_numbers numbers; /* as they were when the mailbox was opened */
 	struct arena arena;            /* holds the members below */
@@ -450,8 +459,9 @@ struct mailbox_work {
 	struct uid_set known; /* in an import: those of `uids` that were imported earlier */
 	/* The members below are for an export. `uids` are then our UIDs, except in a comparison,
 	 * where they are the other server's. */
-	const uint32_t *ours;      /* in a comparison: our UID for each of `uids` */
-	struct hash_map unclaimed; /* remote messages without a record: lists of struct unclaimed */
+	const uint32_t *ours; /* in a comparison: our UID for each of `uids` */
+	/* The remote messages without a record, as lists of struct unclaimed by size and date. */
+	struct hash_map unclaimed;
 	struct kept_flags kept;
 	struct keyword_set left_behind; /* keywords already reported as unsupported */
 };
@@ -474,9 +484,10 @@ struct importing {
 	struct census census;
 	struct hash_map failures;  /* see census_note_failure */
 	atomic_bool has_served;    /* used unless config.has_served is set */
-	uint64_t failing_since_ns; /* 0: the source is responding */
+	uint64_t failing_since_ns; /* when the source's current outage began; 0: there is none */
 	uint64_t failed_before_ns; /* how long the source had failed before failing_since_ns */
-	/* A fixed time, so that a step decides only once whether to give up. */
+	/* The step compares this time with import.give_up instead of the clock, so that its
+	 * decision to give up cannot change halfway. */
 	uint64_t step_began_ns;
 };
 
@@ -506,17 +517,19 @@ struct gmail_original {
 	struct message_id id;
 };
 
-/* Are a message's further labels copied here, instead of downloaded? */
+/* Returns true if a Gmail message with several labels is downloaded once, and copied here for its
+ * other labels. */
 bool gmail_shares_content(const struct importing *importing);
 
-/* Fills work.unrecorded. `recorded` has the target's UIDs that have a record. */
+/* Fills work.unrecorded with the copies that an interrupted run has made but not recorded.
+ * `recorded` has the target's UIDs that have a record. */
 MUST_CHECK struct error *gmail_find_unrecorded(
 	struct op *op, struct importing *importing, const struct uid_set *recorded);
 
 MUST_CHECK struct error *gmail_find_original(
 	struct op *op, struct importing *importing, struct source_message *message);
 
-/* Imports a message that has an original. */
+/* Imports a message by copying message->original, without a download. */
 MUST_CHECK struct error *gmail_copy(struct op *op, struct importing *importing,
 	const struct source_message *message, struct import_report *report);
 
@@ -544,8 +557,8 @@ MUST_CHECK struct error *sync_move(struct op *op, struct importing *importing,
 	const struct source_message *message, struct slice sha256, struct import_report *report,
 	bool *ret_is_done);
 
-/* Replaces sync_move() for a message that was imported again to keep its UID. It expunges the
- * vanished message's local copy. */
+/* Expunges the local copy of a vanished message with this SHA-256. A folder that keeps its UIDs
+ * needs this instead of sync_move(), because it imports a moved message again. */
 MUST_CHECK struct error *sync_remove_moved(struct op *op, struct importing *importing,
 	struct slice sha256, struct import_report *report);
 
@@ -595,7 +608,8 @@ MUST_CHECK struct error *grantee_find(struct op *op, const struct import_config 
 	const struct import_request *request, const struct folder_details *details,
 	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry);
 
-/* The part of details_apply for the ACL. With DETAILS_ADD, it applies the source's changes. */
+/* Applies the folder's ACL for details_apply(). With DETAILS_ADD, it applies only what has changed
+ * at the source since the last import. */
 MUST_CHECK struct error *rights_apply(struct op *op, const struct import_config *config,
 	const struct source *source, const struct folder_details *details,
 	const struct mailbox_status *folder, enum details_mode mode, struct import_report *report);
@@ -642,7 +656,8 @@ MUST_CHECK struct error *work_list_uids(
 MUST_CHECK struct error *work_not_opened(struct op *op, struct importing *importing,
 	struct import_report *report, struct error *err, bool *ret_of_source);
 
-/* True if this error from opening a mailbox means that the mailbox is skipped. */
+/* Returns true if this error from opening a mailbox skips the mailbox, and false if it fails the
+ * step. */
 bool import_gives_up_mailbox(const struct importing *importing, const struct error *err);
 
 /* ---- fetch_batch.c ---- */

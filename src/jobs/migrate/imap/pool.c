@@ -3,7 +3,8 @@
 #include "base/clock.h"
 #include "base/sync.h"
 
-/* A turn holds a batch of 4 MiB twice, so the turns get an eighth of the limit. */
+/* The pool allows one turn for this much of the memory limit. A turn holds two copies of a 4 MiB
+ * batch, so all turns together use an eighth of the limit. */
 #define LIMIT_PER_TURN MIB(64)
 #define TURNS_MAX 128
 #define LARGE_MESSAGES_DIVISOR 32

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Shares a node's memory among its imports, by limiting the turns of domain imports and the bytes
- * of large messages. Thread-safe. */
+/* Shares a node's memory among its imports. It limits the bytes of large messages in memory, and
+ * the number of turns, which are the threads that each import one user of a domain. Thread-safe. */
 
 #include "base/op.h"
 
@@ -19,7 +19,8 @@ struct pool_member {
 void import_pool_join(struct pool_member *member);
 void import_pool_leave(struct pool_member *member);
 
-/* A member that is refused keeps its claim by asking again within two seconds. */
+/* Returns true if the member may start another turn. A member that is refused counts as waiting for
+ * as long as it asks again within two seconds. */
 bool import_pool_take_turn(struct pool_member *member);
 void import_pool_end_turn(struct pool_member *member);
 

@@ -127,7 +127,8 @@ static struct error *read_sides(struct merge *m, const struct source *source, st
 
 /* ---- Comparing and changing ---- */
 
-/* Returns whether there is a difference. A share of the whole account can only come from here. */
+/* Reports each grantee whose rights differ, and returns whether there is one. A share of the whole
+ * account exists only here, so the further rights that it grants are no difference. */
 static bool tell_differences(const struct merge *m, const char *text)
 {
 	bool differs = false;
@@ -170,7 +171,8 @@ static struct error *apply_grant(
 	return change(m, folder, grant, ACL_REMOVE, before & ~grant->there & grant->here);
 }
 
-/* The record goes last, so an interrupted run repeats its changes. */
+/* Records the rights that have been applied. This is the last write, so an interrupted run repeats
+ * its changes. */
 static struct error *record_rights(
 	const struct merge *m, size_t named, struct imported_source record)
 {
@@ -212,7 +214,8 @@ struct error *rights_apply(struct op *op, const struct import_config *config,
 		tell_differences(&m, "differs");
 	if (mode == DETAILS_COMPARE || mode == DETAILS_CHECK)
 		return NULL;
-	/* Without a record, either side may have made the change. */
+	/* If the earlier import recorded no rights, a difference may be a change at the source or a
+	 * change here, so it is only reported. */
 	if (work && !work->is_first && !record.has_rights &&
 		tell_differences(&m, "differs, and stays as it is, because the earlier import "
 				     "recorded no rights"))

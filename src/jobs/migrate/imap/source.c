@@ -14,7 +14,7 @@
 #include "jobs/migrate/imap/nul_bytes.h"
 #include "jobs/migrate/flag_list.h"
 
-/* Far above any real user's account. */
+/* This limit bounds the memory for a listing, and is far above any real user's account. */
 #define SOURCE_MAILBOXES_MAX 10000
 
 struct error *source_sent_malformed(struct op *op, const struct source *source, const char *what)
@@ -64,7 +64,8 @@ static bool has_attribute(const struct imap_listed *listed, struct slice name)
 	return false;
 }
 
-/* A copy of an \All or \Flagged folder is an ordinary one here. */
+/* Returns the mailbox's special use. \All and \Flagged are left out, because the imported copy of
+ * such a folder is an ordinary folder. */
 static uint32_t special_use_of(const struct imap_listed *listed)
 {
 	static const struct {
@@ -197,7 +198,7 @@ int source_compare_keys(const void *left, const void *right)
 	return slice_compare(a->key, b->key);
 }
 
-/* For an optional command: the source's refusal is no error. */
+/* Ignores the source's refusal of an optional command. */
 static struct error *may_refuse(struct error *err)
 {
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
@@ -247,7 +248,8 @@ static struct error *ask_for_mailboxes(
 					      SLICE("LSUB \"\" \"*\""), note_subscribed, listing));
 }
 
-/* A master user without rights is shown no INBOX, which must not pass for an empty account. */
+/* Adds INBOX if the source has not listed it. A master user without rights is shown no INBOX, and
+ * the import must then fail instead of finding an empty account. */
 static void require_inbox(struct listing *listing)
 {
 	struct source *source = listing->source;
@@ -444,8 +446,8 @@ static const struct source_mailbox *other_than(
 	return other;
 }
 
-/* A mailbox that has kept breaking the connection counts as refused, if the source opens another.
- */
+/* Returns the error for a mailbox that could not be opened. A mailbox that keeps breaking the
+ * connection counts as refused if the source opens another mailbox. */
 static struct error *not_opened(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, struct error *err)
 {

@@ -6,9 +6,10 @@
 #include "base/sort.h"
 #include "jobs/migrate/imap/import_private.h"
 
-/* Far above any real user's mailbox. */
+/* This limit bounds the memory for the UIDs, and is far above any real user's mailbox. */
 #define UIDS_MAX 4000000
-/* An expunge between EXAMINE and SEARCH looks like a shortfall, but not several times in a row. */
+/* The listing is tried this often, because an expunge between EXAMINE and SEARCH looks like a
+ * shortfall, but is unlikely to happen several times in a row. */
 #define TRIES 4
 
 struct found_uids {

@@ -112,7 +112,8 @@ bool import_gives_up_mailbox(const struct importing *importing, const struct err
 		       !waits_for_throttling(importing));
 }
 
-/* After ERR_UNAVAILABLE the step is retried, until import_limits.give_up_ms has passed. */
+/* Closes the connection after an error of the source, and returns the step's error. ERR_UNAVAILABLE
+ * makes the caller retry the step, so it becomes ERR_INVALID once import.give_up has passed. */
 static struct error *source_failed(struct op *op, struct importing *importing, struct error *err)
 {
 	source_close(&importing->source);

@@ -7,12 +7,13 @@
 #include "jobs/migrate/move/private.h"
 
 struct following {
-	/* Must be first, because add_messages() casts it to this struct. */
+	/* This member must be first, because add_messages() casts its address to this struct. */
 	struct fetching fetching;
 	struct position *position;
 };
 
-/* The user may have renamed or deleted the folder here. */
+/* Finds the local folder for new mail of `from`. It looks for the recorded id before the path,
+ * because the user may have renamed or deleted the folder here. */
 static struct error *find_target(struct op *op, const struct mover *mover,
 	const struct source_mailbox *from, struct mailbox_id *inout_id)
 {
@@ -132,7 +133,8 @@ static struct error *follow_folder(struct op *op, struct mover *mover,
 	return NULL;
 }
 
-/* Positions are never dropped: a folder that is invisible for one pass must not count as new. */
+/* Finds the folder's position by its UIDVALIDITY, also after a rename. Positions are never dropped,
+ * because a folder that is invisible for one pass must not count as new. */
 static struct position *find_position(const struct source *source,
 	const struct source_mailbox *from, struct position *positions, size_t count)
 {

@@ -9,7 +9,7 @@
 #include "mail/store/folders/namespaces.h"
 #include "jobs/migrate/move/private.h"
 
-/* A POP3 client may have locked the maildrop. */
+/* The POP3 login is tried this often, because a POP3 client may have locked the maildrop. */
 #define POP3_TRIES 8
 #define POP3_PAUSE_NS (300 * NS_PER_MS)
 
@@ -52,7 +52,8 @@ static struct error *open_folder(struct op *op, struct mover *mover,
 	return NULL;
 }
 
-/* The position makes later passes look at the folder only when it has new mail. */
+/* Skips a folder that only shows the mail of other folders. Its position is stored, so that later
+ * passes look at the folder only when it has new mail. */
 static void skip_view(struct op *op, struct mover *mover, const struct source_mailbox *from,
 	struct source_status status)
 {
@@ -205,7 +206,8 @@ static struct error *add_up(
 	return NULL;
 }
 
-/* Only reading a message shows whether it can be read. */
+/* Fetches and discards all messages of the folder, to report those that the old server cannot
+ * return. */
 static struct error *read_messages(
 	struct op *op, struct mover *mover, const struct source_mailbox *from)
 {

@@ -47,7 +47,8 @@ static struct error *find_in_colleagues(
 				SLICE_ARG(has_domain ? SLICE("")
 						     : slice_from(own, slice_find_char(own, '@')))),
 			&owner));
-		/* Of "ann" and "ann.lee", the longer name is meant. */
+		/* If both "ann" and "ann.lee" are users, the longer name wins, because it is tried
+		 * later. */
 		if (owner.has_user)
 			*ret_path = slice_printf(&op->arena, "%s/" SLICE_FMT "/" SLICE_FMT,
 				sharing_config.other_users_root, SLICE_ARG(owner.address),
@@ -144,14 +145,16 @@ static struct error *read_quota(
 	return NULL;
 }
 
-/* Servers count differently, so the user needs only half of the former room, or 5% of the limit. */
+/* Returns true if `limit` leaves the user enough free space. Servers count sizes differently, so
+ * half of the free space on the old server, or 5% of the limit, is enough. */
 static bool leaves_room(uint64_t limit, uint64_t used, struct allowance there)
 {
 	return !limit || !there.room ||
 	       (used < limit && limit - used >= MIN_OF(there.room / 2, limit / 20));
 }
 
-/* The old server's limit applies, unless it has none, or only the one set here leaves room. */
+/* Returns the old server's limit. The limit that is set here stays if the old server has none, or
+ * if it is higher and the old one would leave too little free space. */
 static uint64_t choose_limit(uint64_t here, uint64_t used, struct allowance there)
 {
 	bool is_raised = here > there.limit && !leaves_room(there.limit, used, there);

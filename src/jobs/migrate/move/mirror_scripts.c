@@ -1,11 +1,14 @@
-/* Copies the Sieve scripts by ManageSieve (RFC 5804), and checks that the active one works here. */
+/* Makes the account's Sieve scripts equal to those on the old server, which it reads by ManageSieve
+ * (RFC 5804). It then checks that the active script works here. Each problem is reported as a
+ * difference, which stops the move until the operator accepts it. */
 
 #include "jobs/migrate/move/private.h"
 #include "users/directory/moving/old_server.h"
 #include "users/scripts/review.h"
 #include "users/scripts/script_edits.h"
 
-/* Collects the data lines of one reply. */
+/* Sends a command, and returns one entry for each data line of the reply. The line's string is in
+ * `name`: a script's name for LISTSCRIPTS, and the script's text for GETSCRIPT. */
 static struct error *ask_sieve(struct op *op, struct remote *remote, const char *command,
 	struct user_script **ret_lines, size_t *ret_count)
 {
@@ -46,7 +49,8 @@ static struct error *edit_script(struct op *op, const struct mover *mover, struc
 	return scripts_edit(op, mover->config.store, mover->config.account, &edit);
 }
 
-/* Only scripts that compile can be stored, and the user needs the text to repair it. */
+/* Turns every line of a script that does not compile into a comment. Only scripts that compile can
+ * be stored, and the user needs the text to repair the script. */
 static struct slice as_comment(struct arena *arena, struct slice source)
 {
 	struct buf text = buf_in(arena);
@@ -84,7 +88,8 @@ static struct error *put_script(struct op *op, struct mover *mover, const struct
 	return NULL;
 }
 
-/* Leaves in `wanted` the scripts that are stored. */
+/* Stores the scripts in `wanted`. A script that the store refuses is reported, and removed from
+ * `wanted`. */
 static struct error *put_scripts(struct op *op, struct mover *mover, const struct script_set *here,
 	struct script_set *wanted)
 {
@@ -110,6 +115,8 @@ static struct slice active_name(const struct script_set *set)
 	return script_set_active(set) ? script_set_active(set)->name : SLICE("");
 }
 
+/* Stores the wanted scripts, activates the same one as the old server, and deletes all others. A
+ * dry run only checks that the scripts would fit. */
 static struct error *store_scripts(struct op *op, struct mover *mover, struct script_set *wanted)
 {
 	struct script_set here;
@@ -127,6 +134,8 @@ static struct error *store_scripts(struct op *op, struct mover *mover, struct sc
 	return NULL;
 }
 
+/* Tells scripts_review() whether a folder that a script names is shared or another user's, and its
+ * local path. */
 static struct error *find_foreign(struct op *op, void *context, struct slice name,
 	bool *ret_is_foreign, struct slice *ret_path)
 {

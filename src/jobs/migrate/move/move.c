@@ -238,7 +238,8 @@ static struct error *copy(struct op *op, struct mover *mover, struct slice accep
 		if (!mover->listed.count &&
 			mover->report.counts[IMPORT_ADDED] - added < QUIET_MESSAGES)
 			break;
-		/* A move that is about to stop lists everything at once. */
+		/* A difference will probably stop the move, so the next pass also makes the checks
+		 * of the last pass. The operator then sees all differences at once. */
 		mover->looks_ahead |= mover->listed.count > 0;
 		if (strike_out(mover, earlier))
 			return stop_at_differences(op, mover);
@@ -302,8 +303,9 @@ static struct error *copy_only(struct op *op, struct mover *mover)
 	return mover->differences.len ? stop_at_differences(op, mover) : NULL;
 }
 
-/* Returns the differences that --accept tolerates. For one user, `move show` has all differences. A
- * command for a domain accepts only differences that a command has shown. */
+/* Returns the differences that --accept tolerates, which are those of the last run. A move of a
+ * whole domain accepts none if that run could not show them all. For a single user, `move show`
+ * lists them all. */
 static struct slice accepted_by(
 	const struct move_request *request, const struct move_record *record)
 {
@@ -343,7 +345,8 @@ static struct error *move(struct op *op, struct mover *mover, const struct move_
 	return err;
 }
 
-/* Storing the report takes the account's lock, which would stop a move that is under way. */
+/* Stores the report of a dry run, unless a move is running or has switched. Storing claims the
+ * account, which would stop a running move. */
 static struct error *store_dry_run(struct op *op, struct mover *mover)
 {
 	struct move_record before;
@@ -447,7 +450,8 @@ static struct error *run_move(struct op *op, struct mover *mover,
 	const struct move_request *request, struct import_report *report)
 {
 	if (mover->user.state != LIVES_FOLLOWED) {
-		/* A mistyped address must leave no user behind. */
+		/* The old server must accept the login before the user is created, so that a
+		 * mistyped address leaves no user behind. */
 		if (mover->user.state == LIVES_HERE || !mover->user.has_user)
 			TRY(move_open_source(op, mover));
 		TRY(mark(op, mover, request->address));

@@ -6,7 +6,7 @@
 #include "users/directory/moving/residence.h"
 #include "jobs/migrate/imap/import.h"
 
-/* The values are stored in tasks. */
+/* The numbers of these actions are stored in tasks, so they must not change. */
 enum move_action {
 	MOVE_MARK = 1,   /* the user lives on the old server; an unknown one is created */
 	MOVE_UNMARK = 2, /* the user lives here, with whatever has been copied */
@@ -14,7 +14,7 @@ enum move_action {
 	MOVE_ACCEPT = 4, /* like MOVE_RUN, but tolerates the differences that the last run listed */
 	MOVE_FOLLOW = 5, /* fetches what has reached the old server since the switch */
 	MOVE_FINISH = 6, /* like MOVE_FOLLOW, for the last time */
-	/* From feature level 3 on. */
+	/* The actions below require feature level 3. */
 	MOVE_DRY_RUN = 7, /* reads everything, and stores only the differences */
 	MOVE_COPY = 8,    /* copies, and does not switch */
 };
@@ -39,7 +39,7 @@ struct move_request {
 	struct move_order order;
 	size_t room;       /* bytes of the report that will be shown */
 	bool is_of_domain; /* a user to whom the action does not apply is skipped */
-			   /* Results. */
+			   /* move_user() sets the members below. */
 	bool is_skipped;
 	bool has_stopped_at_differences; /* the error only says that the copy differs */
 };

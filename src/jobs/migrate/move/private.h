@@ -1,6 +1,7 @@
 #pragma once
 
-/* Inside migrate/move only. */
+/* This header is private to jobs/migrate/move. A difference is a finding that the copy is not equal
+ * to the old server's account. It stops the move unless the operator accepts it. */
 
 #include "jobs/migrate/imap/import_private.h"
 #include "jobs/migrate/move/move.h"
@@ -23,7 +24,7 @@ struct mover {
 	struct import_config config;
 	struct residence user;
 	struct move_record record;
-	struct import_request login; /* as the master user */
+	struct import_request login; /* the login to the old server as its master user */
 	struct source source;
 	struct import_report report; /* its findings become differences */
 	struct hash_map rebuilt;     /* names of folders that have been copied again */
@@ -31,7 +32,7 @@ struct mover {
 	bool is_dry;                 /* nothing but the record is stored */
 	/* Makes every pass check for the differences that otherwise only the last pass finds. */
 	bool looks_ahead;
-	size_t room; /* as in the request */
+	size_t room; /* as in struct move_request */
 	bool has_stopped_at_differences;
 
 	/* The state of the current pass. */
@@ -88,11 +89,12 @@ struct fetching {
 	bool has_found;         /* a result that `take` may set */
 };
 
-/* As source_uids. A shortfall becomes a difference. */
+/* Lists the selected mailbox's UIDs like source_uids(), and reports a shortfall as a difference. */
 MUST_CHECK struct error *fetch_uids(
 	struct op *op, struct mover *mover, uint32_t **ret_uids, size_t *ret_count);
 
-/* Messages that cannot be read become differences. */
+/* Fetches the messages and passes them to fetching->take. A message that cannot be read is reported
+ * as a difference. */
 MUST_CHECK struct error *fetch_messages(
 	struct op *op, struct fetching *fetching, const uint32_t *uids, size_t count);
 
