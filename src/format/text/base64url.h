@@ -4,8 +4,8 @@
 
 #include "base/buf.h"
 
-/* NUL-terminated and without padding, in the arena. */
+/* Returns a NUL-terminated string without padding, in the arena. */
 const char *base64url_encode(struct arena *arena, struct slice bytes);
 
-/* Padding is optional. */
+/* Decodes text with or without padding. Returns false if the text is malformed. */
 bool base64url_decode(struct arena *arena, struct slice text, struct slice *ret_bytes);

@@ -1,5 +1,3 @@
-/* Builds the keys of i;unicode-casemap with ICU: see casemap.h. */
-
 #include "format/text/casemap.h"
 
 #include <unicode/uchar.h>

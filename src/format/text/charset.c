@@ -55,7 +55,8 @@ static bool has_utf8_character(struct slice text)
 	return false;
 }
 
-/* Text that declares no charset. In UTF-8 that is damaged or cut off, few bytes are invalid. */
+/* Guesses the charset of text that declares none. One valid multi-byte character is enough for
+ * UTF-8, because the text may be damaged or truncated. */
 static const struct charset *detect(struct slice bytes)
 {
 	if (slice_find(bytes, SLICE("\x1b$B")) < bytes.len && is_ascii(bytes))
@@ -180,7 +181,7 @@ static UChar *to_utf16(struct arena *arena, struct slice text, int32_t *ret_len)
 	return U_FAILURE(status) ? NULL : wide;
 }
 
-/* One UTF-16 unit becomes this many at the very worst (U+FDFA in NFKC). */
+/* Normalisation turns one UTF-16 unit into at most this many (U+FDFA in NFKC). */
 #define GROWTH 18
 
 static UChar *normalise_wide(
@@ -257,7 +258,7 @@ static struct slice fold_unicode(struct arena *arena, struct slice text)
 	return folded;
 }
 
-/* Up to the first long run of ASCII. */
+/* Returns the length of the text before its first long run of ASCII. */
 static size_t unicode_length(struct slice text)
 {
 	size_t end = 0;
@@ -267,8 +268,8 @@ static size_t unicode_length(struct slice text)
 	return end;
 }
 
-/* At most a piece. ICU gets only the runs that need it. That changes nothing, because the result is
- * decomposed and no mark moves across an ASCII character. */
+/* Folds text of at most PIECE_SIZE bytes. Only the runs that are not ASCII go to ICU. The result is
+ * the same, because it is decomposed and no combining mark moves across an ASCII character. */
 static struct slice fold_piece(struct arena *arena, struct slice text)
 {
 	if (is_ascii(text))

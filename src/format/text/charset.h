@@ -13,18 +13,19 @@ bool charset_is_known(struct slice charset);
 bool charset_to_utf8(
 	struct arena *arena, struct slice label, struct slice bytes, struct slice *ret_utf8);
 
-/* The same, but an unknown label counts as none. Text without a label, or labelled US-ASCII, is
- * read as UTF-8, ISO-2022-JP, UTF-16 or Windows-1252, by what its bytes look like. */
+/* Like charset_to_utf8(), but an unknown label counts as none. Text without a label, or labelled
+ * US-ASCII, is read as UTF-8, ISO-2022-JP, UTF-16 or Windows-1252, depending on its bytes. */
 struct slice charset_decode(struct arena *arena, struct slice label, struct slice bytes);
 
 bool utf8_is_valid(struct slice text);
 
-/* Composed normal form (NFC); false for invalid UTF-8. Borrows when it is that already. */
+/* Converts to the composed normal form (NFC). Returns false for invalid UTF-8. The result may
+ * borrow from `text`. */
 bool utf8_to_nfc(struct arena *arena, struct slice text, struct slice *ret_nfc);
 
-/* What equal-looking texts have in common, for searching: compatibility
- * forms and case are folded (NFKC_Casefold), and what is left is decomposed (NFD), so that a letter
- * is found with and without its marks behind it. Invalid bytes become U+FFFD. */
+/* Returns the form in which searches compare text. Compatibility characters and case are folded
+ * (NFKC_Casefold), and the result is decomposed (NFD), so that a base letter also matches where
+ * combining marks follow it. Invalid bytes become U+FFFD. */
 struct slice utf8_fold(struct arena *arena, struct slice text);
 
 /* Does the text, once folded, contain the needle? It folds piece by piece in constant memory, and

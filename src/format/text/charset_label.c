@@ -5,7 +5,7 @@
 
 #define LABEL_MAX 40
 
-/* The most frequent come first. */
+/* The most frequent charsets come first, because the table is searched in order. */
 static const struct charset charsets[] = {
 	{"UTF-8", CHARSET_UTF8, " utf8 unicode11utf8 unicode20utf8 cp65001 utf8mb4 "},
 	{"UTF-8", CHARSET_UNDECLARED,

@@ -8,7 +8,7 @@
 #include "format/text/encoding.h"
 #include "format/header.h"
 
-/* RFC 2047 2 says 75; broken senders exceed it. */
+/* RFC 2047 2 limits an encoded word to 75 characters, but some senders exceed that. */
 #define WORD_MAX 2000
 
 struct word {
@@ -18,7 +18,7 @@ struct word {
 	size_t length; /* of the whole word, including "=?" and "?=" */
 };
 
-/* At an "=?". */
+/* Parses the encoded word at the start of `text`, which begins with "=?". */
 static bool take_word(struct slice text, struct word *ret_word)
 {
 	text = slice_range(text, 0, WORD_MAX);
@@ -102,7 +102,7 @@ static void decode_run(struct arena *arena, struct buf *out, struct slice *text,
 	buf_append(out, charset_decode(arena, word.charset, buf_as_slice(&bytes)));
 }
 
-/* Raw bytes in a field have no label. */
+/* Appends text from outside encoded words. It declares no charset, so the charset is guessed. */
 static void append_plain(struct arena *arena, struct buf *out, struct slice text)
 {
 	buf_append(out, charset_decode(arena, SLICE_NONE, text));

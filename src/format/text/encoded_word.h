@@ -8,9 +8,11 @@
  * unknown charsets are read as by charset_decode(). */
 struct slice encoded_words_decode(struct arena *arena, struct slice value);
 
-/* "utf-8'en'%c2%a3" → "utf-8" and the two bytes; false if it is not of that form. */
+/* Splits a value such as "utf-8'en'%c2%a3" into its charset and its decoded bytes. Returns false if
+ * the value has another form. */
 bool encoded_parameter_split(struct arena *arena, struct slice value, struct slice *ret_charset,
 	struct slice *ret_bytes);
 
-/* "utf-8'en'%c2%a3": false if it is not of that form or in an unknown charset. */
+/* Converts a value such as "utf-8'en'%c2%a3" to UTF-8. Returns false if the value has another form
+ * or an unknown charset. */
 bool encoded_parameter_decode(struct arena *arena, struct slice value, struct slice *ret_utf8);

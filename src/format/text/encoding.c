@@ -23,7 +23,8 @@ enum transfer_encoding transfer_encoding_of(struct slice name)
 	return ENCODING_UNKNOWN;
 }
 
-/* -1 for no digit. A table, because branches on random digits are mispredicted. */
+/* Returns the value of a base64 digit, or -1. It uses a table, because branches on random digits
+ * are mispredicted. */
 static int base64_digit(char c)
 {
 	/* clang-format off */

@@ -19,6 +19,6 @@ enum transfer_encoding transfer_encoding_of(struct slice name);
 struct slice transfer_decode(
 	struct arena *arena, enum transfer_encoding encoding, struct slice bytes);
 
-/* Exactly RFC 4648 4, padding included; false for anything else. */
+/* Decodes base64 with its padding (RFC 4648 4). Returns false for any other text. */
 bool base64_decode(struct arena *arena, struct slice text, struct slice *ret_bytes);
 void base64_encode(struct buf *out, struct slice bytes);

@@ -1,5 +1,3 @@
-/* Joins flowed lines: see flowed.h. */
-
 #include "format/text/flowed.h"
 
 #include "base/buf.h"

@@ -7,7 +7,7 @@
 #include "base/hex.h"
 #include "format/text/html_entities.h"
 
-/* Of any name, and of one that may lack its semicolon. */
+/* These are the maximum lengths of any entity's name, and of a name that may lack its semicolon. */
 #define NAME_MAX_LENGTH 31
 #define LEGACY_NAME_MAX_LENGTH 6
 #define CODE_MAX 0x10ffff
@@ -50,7 +50,7 @@ static const struct html_entity *read_named(struct slice text, bool in_attribute
 	return entity;
 }
 
-/* "&#228;", "&#xe4;"; the semicolon may be missing. */
+/* Reads a numeric reference such as "&#228;" or "&#xe4;". The semicolon may be missing. */
 static bool read_number(struct slice text, size_t *ret_length, uint32_t *ret_code)
 {
 	bool is_hex = text.len > 2 && ascii_lower(AT(text, 2)) == 'x';

@@ -7,8 +7,8 @@
 /* Some references stand for two characters. */
 #define HTML_ENTITY_UTF8_MAX 8
 
-/* Reads the reference at the front of `text`, which begins with `&`: *ret_length bytes of it mean
- * *ret_utf8_len bytes of UTF-8. All names of the HTML Standard are known, and the oldest need no
- * semicolon. False when it is none that is known. */
+/* Decodes the character reference at the start of `text`, which begins with `&`. *ret_length is the
+ * reference's length, and *ret_utf8_len that of its UTF-8. All names of the HTML Standard are
+ * known, and the oldest need no semicolon. Returns false if the reference is unknown. */
 bool html_entity_decode(struct slice text, bool in_attribute, size_t *ret_length,
 	char ret_utf8[static HTML_ENTITY_UTF8_MAX], size_t *ret_utf8_len);

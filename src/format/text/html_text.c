@@ -291,7 +291,7 @@ static struct slice convert(struct arena *arena, struct slice html, bool is_show
 
 struct slice html_declared_charset(struct slice html)
 {
-	/* Browsers look at 1,024 bytes; mail programs write long preambles. */
+	/* Browsers search only the first 1,024 bytes, but mail programs write longer preambles. */
 	struct slice rest = slice_range(html, 0, KIB(2));
 	while (rest.len) {
 		take(&rest, slice_find_char(rest, '<'));

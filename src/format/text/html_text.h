@@ -7,10 +7,11 @@
 
 #include "base/arena.h"
 
-/* UTF-8 to UTF-8; never longer than four times the document. */
+/* Converts a document in UTF-8 to text in UTF-8, which is at most four times as long. */
 struct slice html_to_text(struct arena *arena, struct slice html);
 
-/* Only the displayed text, for a preview: no link targets, descriptions or title. */
+/* Like html_to_text(), but leaves out link targets, descriptions and the title, as a preview
+ * requires. */
 struct slice html_to_shown_text(struct arena *arena, struct slice html);
 
 /* The charset that a <meta> element near the start declares; empty if none does. */

@@ -59,7 +59,8 @@ static bool is_read(const struct mime_part *part)
 		       slice_equal_nocase(part->subtype, SLICE("html")));
 }
 
-/* Every delivery makes a preview, so only as much is decoded as it takes. */
+/* Returns the first words of a part. It decodes a short prefix first and a longer one only if
+ * necessary, because every delivery makes a preview. */
 static struct slice words_of(
 	struct arena *arena, struct slice message, const struct mime_part *part)
 {

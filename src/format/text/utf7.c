@@ -22,7 +22,8 @@ struct unit_state {
 	uint16_t high; /* a pending high surrogate, or 0 */
 };
 
-/* One UTF-16 unit out of a shifted run. */
+/* Appends one UTF-16 unit of a base64 run as UTF-8. Returns false if the unit is not allowed
+ * there. */
 static bool take_unit(struct buf *out, struct unit_state *state, uint16_t unit)
 {
 	if (state->high) {
@@ -41,7 +42,7 @@ static bool take_unit(struct buf *out, struct unit_state *state, uint16_t unit)
 	return true;
 }
 
-/* Between `&` and `-`. */
+/* Decodes the base64 run between `&` and `-`. */
 static bool decode_run(struct buf *out, struct slice digits)
 {
 	struct unit_state state = {0};

@@ -1,9 +1,10 @@
 #pragma once
 
-/* A client of Apache Cassandra's native protocol (v4 and v5). It hides nothing that decides an
- * outcome: every failed request says whether it had left, to whom, and every field of the server's
- * error. It retries only idempotent requests and those that certainly did not run. Any thread may
- * call; a call blocks until the answer or the operation's deadline. */
+/* A client of Apache Cassandra's native protocol (v4 and v5). The caller must be able to tell
+ * whether a write may have happened, so every failed request reports whether it was sent, to which
+ * host, and every field of the server's error. The client retries only idempotent requests and
+ * those that certainly did not run. Any thread may call it, and a call blocks until the response or
+ * the operation's deadline. */
 
 #include "base/op.h"
 #include "base/slice.h"

@@ -12,7 +12,8 @@
 /* Limits the retries if hosts keep responding UNPREPARED to a freshly prepared statement. */
 #define UNPREPARED_MAX 8
 
-/* Enough coordinators to get past a cut-off minority of five replicas. */
+/* A request that is refused as unavailable tries this many coordinators. Of five replicas, at most
+ * two are in a cut-off minority, so the third attempt reaches the majority. */
 #define UNAVAILABLE_MAX 3
 
 /* What to do after an attempt. */
@@ -291,7 +292,8 @@ static bool has_not_run(const struct cql_request *request, const struct cql_fail
 	return is_refusal(failure->code) && failure->code != CQL_OVERLOADED;
 }
 
-/* Local nodes come first in a plan. */
+/* Removes the nodes of other data centres, which are at the end of the plan, unless the request
+ * names a data centre. */
 static void drop_remote_nodes(struct cql_execution *execution)
 {
 	while (!execution->request->datacenter && execution->planned > execution->next &&

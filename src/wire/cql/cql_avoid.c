@@ -9,14 +9,17 @@
 #define AVOID_FIRST_NS (5 * NS_PER_S)
 #define AVOID_MAX_NS (30 * NS_PER_S)
 
-/* A cut-off host can still succeed alone, and every host fails when all replicas are required. */
+/* Returns true if a result at this level shows whether the coordinator is cut off from its peers. A
+ * cut-off host can still succeed where one replica is enough, and a healthy host also fails where
+ * all replicas or data centres are required. */
 static bool tests_coordinator(enum cql_level level)
 {
 	return level != CQL_ANY && level != CQL_ONE && level != CQL_LOCAL_ONE &&
 	       level != CQL_EACH_QUORUM && level != CQL_ALL;
 }
 
-/* A lost connection is the pool's business, and contention is not the coordinator's fault. */
+/* Returns true if the failure counts against the coordinator. The pool handles a lost connection,
+ * and contention is not the coordinator's fault. */
 static bool blames_coordinator(const struct cql_failure *failure)
 {
 	enum cql_error_code code = failure->code;

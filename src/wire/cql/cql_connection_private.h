@@ -1,6 +1,7 @@
 #pragma once
 
-/* Within cql_connection.c, cql_output.c, cql_input.c, cql_start.c and cql_call.c only. */
+/* This header is private to cql_connection.c, cql_output.c, cql_input.c, cql_start.c and
+ * cql_call.c. */
 
 #include <event2/event.h>
 #include <sys/socket.h>

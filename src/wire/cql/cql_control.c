@@ -104,7 +104,8 @@ static struct cql_connection *open_control(
 		.link = &cluster->link,
 		.events = &control_events,
 		.owner = control,
-		/* A probe needs no events, but the check of the host's identity. */
+		/* A probe needs no events, but needs the check of the host's identity that a
+		 * connection for requests makes. */
 		.role = control == cluster->control ? CQL_ROLE_CONTROL : CQL_ROLE_REQUESTS,
 		.version = version,
 		.server_name = cluster->options.tls_verify_host ? target->server_name : NULL,
@@ -362,7 +363,8 @@ static struct error *connect_first(
 			(err->kind == ERR_DENIED && worst->kind != ERR_INVALID))
 			worst = err;
 	}
-	/* The right cluster may yet come back at these addresses. */
+	/* Another cluster at these addresses is a temporary failure, because the expected cluster
+	 * may come back. */
 	if (worst && worst->kind == ERR_DENIED)
 		error_reclassify(worst, ERR_UNAVAILABLE);
 	return worst;

@@ -53,7 +53,7 @@ static const char *text_field(
 	return arena_cstr(&op->arena, cql_to_bytes(field(rows, row, name)));
 }
 
-/* Decimal, signed, 64 bits. */
+/* Parses a token, which is a signed decimal number of 64 bits. */
 static bool parse_token(struct slice text, int64_t *ret_token)
 {
 	bool negative = text.len && AT(text, 0) == '-';
@@ -141,7 +141,7 @@ struct error *cql_learn_members(struct op *op, struct cql_connection *connection
 	return NULL;
 }
 
-/* A map<text, text> with the strategy's class in it. */
+/* Parses a keyspace's replication, a map<text, text> of the strategy's class and its options. */
 static void read_replication(
 	struct op *op, struct cql_value map, struct cql_ring_keyspace *keyspace)
 {

@@ -6,7 +6,7 @@
 #include "base/host.h"
 #include "wire/cql/cql_cluster.h"
 
-/* "host", "host:port", "[v6]", "[v6]:port", "v6". */
+/* Splits "host:port" or "[v6]:port". It also accepts "host", "[v6]" and "v6" without a port. */
 static bool split_port(const char *text, char *host, size_t size, char port[static 8])
 {
 	struct slice rest = slice_from_cstr(text);

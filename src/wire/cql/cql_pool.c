@@ -89,7 +89,7 @@ static void pool_closed(struct cql_connection *connection, void *owner)
 	mutex_unlock(&node->lock);
 	if (slot)
 		cql_connection_unref(connection);
-	/* It may be a replacement that has joined since the members were read. */
+	/* An unknown host may be a replacement that has joined since the members were read. */
 	if (is_newly_foreign)
 		cql_control_refresh_soon(node->cluster);
 	if (wanted && !now && (before || first || is_newly_foreign))

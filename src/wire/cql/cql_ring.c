@@ -124,7 +124,7 @@ static void add_nodes(struct cql_ring *ring, const struct cql_ring_node *nodes, 
 	qsort(ring->tokens, ring->token_count, sizeof(struct ring_token), compare_tokens);
 }
 
-/* "3", or "3/1" where one of three is transient. */
+/* Parses a replication factor: "3", or "3/1" if one of three replicas is transient. */
 static size_t parse_factor(struct slice value)
 {
 	uint32_t factor;

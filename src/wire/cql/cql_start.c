@@ -53,7 +53,7 @@ bool cql_start_may_need_tls(const struct cql_connection *connection)
 	       connection->start_step == START_OPTIONS;
 }
 
-/* A [string multimap]: does COMPRESSION have lz4? */
+/* Returns true if the SUPPORTED response, a [string multimap], lists lz4 under COMPRESSION. */
 static bool offers_lz4(struct slice body)
 {
 	struct reader in = reader_of(body);

@@ -197,7 +197,8 @@ static struct dns_reply read_packet(struct arena *arena, int rcode, const void *
 	struct dns_reply reply = {.outcome = ns_msg_getflag(message, ns_f_rcode) == ns_r_nxdomain
 						     ? DNS_NO_SUCH_NAME
 						     : DNS_NAME_EXISTS};
-	/* A part of the records must not pass for all of them. */
+	/* A truncated answer is refused, because the caller would take its records for the complete
+	 * set. */
 	if (ns_msg_getflag(message, ns_f_tc) || !read_answers(arena, &message, &reply) ||
 		!read_ttl(&message, &reply))
 		return failure(DNS_HAS_FAILED, "the answer is malformed");

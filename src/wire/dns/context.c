@@ -28,7 +28,8 @@ const struct setting dns_settings[] = {
 };
 /* clang-format on */
 
-/* libunbound would answer for these itself. */
+/* libunbound would answer queries in these zones itself, instead of asking the upstream
+ * resolver. */
 static const char *const private_zones[] = {"test.", "home.arpa.", "127.in-addr.arpa."};
 
 static const char *const options[][2] = {
@@ -98,7 +99,8 @@ static struct error *add_resolver(struct op *op, struct dns_setup *setup, struct
 	return NULL;
 }
 
-/* Like the C library, it uses the local host if the file is missing or names no server. */
+/* Reads the upstream resolvers from resolv.conf. Like the C library, it uses the local host if the
+ * file is missing or names no server. */
 static struct error *read_resolv_conf(struct op *op, struct dns_setup *setup)
 {
 	FILE *file = fopen(RESOLV_CONF, "re");
@@ -153,7 +155,8 @@ static int forward_to(struct arena *arena, struct ub_ctx *context, const union d
 bool dns_validates(void)
 {
 	const char *path = dns_config.trust_anchor;
-	/* A YAML library that reads off writes false. */
+	/* "false" means off too, because a YAML library that rewrites the file turns "off" into
+	 * "false". */
 	return path && *path && strcmp(path, "off") != 0 && strcmp(path, "false") != 0;
 }
 

@@ -48,9 +48,10 @@ struct dns_setup {
 MUST_CHECK struct error *dns_setup_read(struct op *op, enum dns_purpose purpose,
 	struct dns_setup *ret_setup, const char **ret_setting);
 
-/* Afterwards the context needs no file. */
+/* Configures the context. This reads all of its files, so the context needs none afterwards. */
 MUST_CHECK struct error *dns_context_configure(
 	struct op *op, const struct dns_setup *setup, struct ub_ctx *context);
 
-/* Takes a name or a number. 0 with errno: it is unknown. */
+/* Returns the index of the interface with this name or number. Returns 0 and sets errno if the
+ * interface is unknown. */
 uint32_t dns_interface_number(const char *name);

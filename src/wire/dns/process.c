@@ -34,7 +34,8 @@ void dns_process_stop(struct dns_process *process)
 	process->is_full = false;
 }
 
-/* If the child has ended, the next poll shows it. */
+/* A child that has ended looks like a full channel here. The next poll detects that it has
+ * ended. */
 bool dns_process_ask(
 	struct op *op, struct dns_process *process, uint64_t id, struct slice name, uint16_t type)
 {
@@ -54,7 +55,7 @@ void dns_process_poll(const struct dns_process *process, struct pollfd fds[stati
 	fds[SOCKET_REQUESTS] = (struct pollfd){runs ? process->socket_requests : -1, POLLIN};
 }
 
-/* Returns -1 with errno. The kernel chooses a random source port. */
+/* Returns a connected socket with a random source port, or -1 with errno set. */
 static int connect_to(const union dns_address *address, bool is_tcp)
 {
 	const socklen_t size =
@@ -88,8 +89,9 @@ static struct error *grant_socket(struct op *op, struct dns_process *process)
 
 	const int fd = connect_to(&address, request.is_tcp);
 	const uint8_t failure = fd < 0 ? (uint8_t)errno : 0;
-	/* libunbound would call this the name server's failure, and mail would go on without the
-	 * domain's MTA-STS policy. */
+	/* A shortage on this host is reported as the child's failure. libunbound would report it as
+	 * the name server's failure, and mail would then be sent without the domain's MTA-STS
+	 * policy. */
 	if (shortage_of_descriptors(failure) || failure == ENOMEM || failure == ENOBUFS)
 		return child_blame(op, &process->child,
 			arena_printf(&op->arena, "gets no socket: %s", strerror(failure)));

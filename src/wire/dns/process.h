@@ -25,7 +25,7 @@ static inline bool dns_process_is_running(const struct dns_process *process)
 MUST_CHECK struct error *dns_process_start(struct op *op, struct dns_process *process);
 void dns_process_stop(struct dns_process *process);
 
-/* False if the lookup must be sent again after the next poll. */
+/* Sends a lookup to the child. Returns false if it must be sent again after the next poll. */
 bool dns_process_ask(
 	struct op *op, struct dns_process *process, uint64_t id, struct slice name, uint16_t type);
 

@@ -63,7 +63,8 @@ bool dns_record_parse(
 		buf_append(&out, data);
 		break;
 	case DNS_TLSA:
-		is_valid = true; /* a short one is merely unusable */
+		/* A truncated TLSA record is unusable, but does not fail the lookup. */
+		is_valid = true;
 		buf_append(&out, data);
 		break;
 	case DNS_MX:

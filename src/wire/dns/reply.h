@@ -1,6 +1,6 @@
 #pragma once
 
-/* What the DNS child says of one lookup. Pure functions. */
+/* Encodes and decodes the DNS child's reply to one lookup. Pure functions. */
 
 #include "base/buf.h"
 #include "wire/dns/dns.h"
@@ -10,7 +10,7 @@ enum dns_outcome {
 	DNS_NO_SUCH_NAME,
 	DNS_IS_BOGUS,
 	DNS_HAS_FAILED,
-	DNS_CHILD_HAS_FAILED, /* the server says this in its place */
+	DNS_CHILD_HAS_FAILED, /* the server makes this reply itself when the child has failed */
 };
 
 struct dns_reply {
@@ -29,8 +29,8 @@ struct slice dns_reply_encode(struct arena *arena, const struct dns_reply *reply
 /* False if it is malformed. The reply points into the message. */
 bool dns_reply_decode(struct slice message, struct dns_reply *ret_reply);
 
-/* ERR_UNAVAILABLE if the lookup has failed, or its answer is bogus. ERR_INTERNAL if the child has.
- */
+/* Returns ERR_UNAVAILABLE if the lookup has failed or its answer is bogus, and ERR_INTERNAL if the
+ * child has failed. */
 MUST_CHECK struct error *dns_reply_error(struct op *op, const struct dns_reply *reply);
 
 /* Copies the answer of a reply that has no error. ERR_UNAVAILABLE: a record is malformed. */

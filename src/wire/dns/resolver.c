@@ -39,7 +39,7 @@ METRIC_COUNTER(failures, "dns_lookup_failures_total",
 	"DNS lookups that failed, timed out or had a bogus answer.");
 
 #define TYPE_DNSKEY 48
-/* Keeps a zone that crashes the child from using up the processor. */
+/* The pause before a restart keeps a zone that crashes the child from using all CPU time. */
 #define RESTART_PAUSE_NS (200 * NS_PER_MS)
 #define PING_TIMEOUT_NS (5 * NS_PER_S)
 #define PING_LATE_NS NS_PER_S
@@ -72,16 +72,16 @@ struct unbound_resolver {
 	int wake_fd;
 
 	struct mutex lock;
-	struct query *queries; /* those that somebody waits for */
+	struct query *queries; /* the queries that a caller waits for */
 	uint64_t last_id;
 	struct hash_map cache;
 	bool is_cancelled;
 	bool needs_probe;
 	uint64_t unanswered_ns; /* when a ping was sent that got no answer */
-	uint64_t woken_ns;      /* to look at resolv.conf */
-	bool has_failed;        /* a caller's lookup, at any time */
+	uint64_t woken_ns;      /* when a caller last woke the dispatcher to check resolv.conf */
+	bool has_failed;        /* a caller's lookup has failed since the start */
 
-	/* The dispatcher's. */
+	/* Only the dispatcher thread uses the members below. */
 	struct dns_process process;
 	uint64_t started_ns, restart_ns;
 	struct query *probe;
@@ -91,7 +91,7 @@ struct unbound_resolver {
 
 static void wake_dispatcher(struct unbound_resolver *self)
 {
-	/* It fails only if the counter is full, and then the dispatcher wakes anyway. */
+	/* The write fails only if the counter is full, and then the dispatcher wakes anyway. */
 	(void)eventfd_write(self->wake_fd, 1);
 }
 
@@ -132,7 +132,7 @@ static void query_release(struct query *query)
 	free(query);
 }
 
-/* Of a message that the dispatcher has checked. */
+/* Decodes a message that the dispatcher has already checked. */
 static struct dns_reply reply_of(const struct buf *message)
 {
 	struct dns_reply reply;
@@ -166,7 +166,7 @@ static void cached_free(void *value)
 	free(cached);
 }
 
-/* Under the lock. May take the query's message. */
+/* Caches the query's reply, and then takes ownership of its message. The caller holds the lock. */
 static void cache_keep(struct hash_map *cache, struct slice key, struct query *query)
 {
 	const uint32_t ttl = reply_of(&query->message).ttl;
@@ -192,7 +192,7 @@ static struct error *cancelled(struct op *op)
 	return op_fail(op, ERR_CANCELLED, "the server is shutting down");
 }
 
-/* Under the lock. */
+/* Waits for the query's reply. The caller holds the lock. */
 static struct error *query_await(
 	struct op *op, struct unbound_resolver *self, struct query *query, uint64_t deadline_ns)
 {
@@ -202,7 +202,8 @@ static struct error *query_await(
 	return self->is_cancelled ? cancelled(op) : query_error(op, query);
 }
 
-/* Under the lock. Tells a child that hangs from a resolver that is silent. */
+/* Pings the child after a timeout, to distinguish a child that hangs from a silent upstream
+ * resolver. The caller holds the lock. */
 static struct error *explain_timeout(
 	struct op *op, struct unbound_resolver *self, struct error *err)
 {
@@ -371,7 +372,8 @@ static bool is_cancelled(struct unbound_resolver *self)
 	return self->is_cancelled;
 }
 
-/* After the child's failure, its lookups fail for now, and never as "no such record". */
+/* Ends the lookups of a child that has failed. They get a temporary failure, and never "no such
+ * record". */
 static void fail_queries(
 	struct op *op, struct unbound_resolver *self, const struct error *err, bool fails_unsent)
 {
@@ -432,7 +434,7 @@ static int send_queries(struct op *op, struct unbound_resolver *self)
 	return -1;
 }
 
-/* Nobody waits for a reply that comes too late. */
+/* Passes a reply to its query. A reply whose query has timed out is discarded. */
 static void take_reply(struct unbound_resolver *self, struct slice message)
 {
 	struct reader reader = reader_of(message);

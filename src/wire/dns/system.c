@@ -16,8 +16,8 @@ static struct slice bytes_of(const struct addrinfo *found)
 struct error *system_lookup(
 	struct op *op, struct slice name, enum dns_type type, struct dns_answer *ret_answer)
 {
-	/* Asked for one family, the library would pass by a name that /etc/hosts has in the other.
-	 */
+	/* Both address families are requested. Otherwise the C library would ignore an entry in
+	 * /etc/hosts that has only the other family, and ask the DNS. */
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
 	struct addrinfo *list;
 	size_t count = 0;

@@ -4,6 +4,6 @@
 
 #include "wire/dns/dns.h"
 
-/* `type` is DNS_A or DNS_AAAA. It cannot be cancelled. */
+/* Looks up the addresses of `type`, which is DNS_A or DNS_AAAA. The lookup cannot be cancelled. */
 MUST_CHECK struct error *system_lookup(
 	struct op *op, struct slice name, enum dns_type type, struct dns_answer *ret_answer);

@@ -101,7 +101,8 @@ bool https_reply_decode(struct arena *arena, struct slice message,
 	       is_unsent <= 1 && ret_response->body.len <= HTTPS_BODY_MAX;
 }
 
-/* Takes the socket. *ret_problem is set if the status is 0. An error is never the peer's fault. */
+/* Runs the request in a child, and closes `fd`. *ret_problem is set if the status is 0. An error
+ * means that the child has failed, and is never the peer's fault. */
 static struct error *ask_child(struct op *op, const struct https_request *request, int fd,
 	uint64_t deadline_ns, struct https_response *ret_response, const char **ret_problem)
 {

@@ -115,7 +115,7 @@ static struct slice encode_reply(struct arena *arena, CURL *easy, CURLcode resul
 	return buf_as_slice(&reply);
 }
 
-/* It frees nothing, because the process ends. */
+/* This function frees nothing, because the process ends after it. */
 static void run(struct op *op, struct slice setup)
 {
 	const struct slice job = child_listen(&op->arena);

@@ -81,7 +81,7 @@ static bool is_over_limit(struct slice text)
 	       says(text, "Too many simultaneous connections");
 }
 
-/* Exchange then refuses every command, until the client logs in again. */
+/* After one of these texts, Exchange refuses every command until the client logs in again. */
 static bool has_lost_session(struct slice text)
 {
 	return says(text, "authenticated but not connected") || says(text, "AccessTokenExpired");
@@ -230,7 +230,8 @@ struct error *imap_client_open(
 	client->refusal = buf_heap();
 	set_options(op, client);
 	CURLcode result = curl_easy_perform(client->easy);
-	/* Not from the start, because naming mechanisms rules out the LOGIN command. */
+	/* The first attempt names no mechanisms, because libcurl would then never use the LOGIN
+	 * command. */
 	if (result != CURLE_OK && client->forces_plain) {
 		curl_easy_setopt(client->easy, CURLOPT_LOGIN_OPTIONS, "AUTH=PLAIN;AUTH=LOGIN");
 		result = curl_easy_perform(client->easy);

@@ -90,5 +90,5 @@ MUST_CHECK struct error *imap_client_pipeline(struct op *op, struct imap_client 
 /* Was the greeting that of a Holdfast server? Accepts NULL. */
 bool imap_client_is_at_holdfast(const struct imap_client *client);
 
-/* The same for Microsoft Exchange. */
+/* Was the greeting that of Microsoft Exchange? Accepts NULL. */
 bool imap_client_is_at_exchange(const struct imap_client *client);

@@ -300,7 +300,7 @@ bool imap_strings_parse(
 
 /* ---- FETCH ---- */
 
-/* "BODY[]", "BODY[HEADER.FIELDS (DATE)]<0>". */
+/* Takes the name of a FETCH item, such as "BODY[]" or "BODY[HEADER.FIELDS (DATE)]<0>". */
 static bool take_item_name(struct slice *rest, struct slice *ret_name)
 {
 	size_t end = 0;

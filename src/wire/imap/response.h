@@ -59,10 +59,10 @@ bool imap_code_number(struct slice code, struct slice name, uint32_t *ret_number
 
 bool imap_code_u64(struct slice code, struct slice name, uint64_t *ret_number);
 
-/* "APPENDUID 38505 3955" (RFC 4315 3). */
+/* Parses a response code such as "APPENDUID 38505 3955" (RFC 4315 3). */
 bool imap_code_appenduid(struct slice code, uint32_t *ret_uidvalidity, uint32_t *ret_uid);
 
-/* The words in a response code: "PERMANENTFLAGS (\Seen \*)". In the arena. */
+/* Parses the list in a response code such as "PERMANENTFLAGS (\Seen \*)" into the arena. */
 bool imap_code_words(struct arena *arena, struct slice code, struct slice name,
 	struct slice **ret_words, size_t *ret_count);
 
@@ -119,8 +119,8 @@ bool imap_namespaces_parse(
 
 #define IMAP_STRINGS_MAX 10000
 
-/* The strings, atoms and numbers behind ACL, METADATA or QUOTA, without their parentheses. NIL has
- * the ptr NULL. */
+/* Parses the strings, atoms and numbers of an ACL, METADATA or QUOTA response into one flat list.
+ * NIL gives a slice whose ptr is NULL. */
 bool imap_strings_parse(
 	struct arena *arena, struct slice rest, struct slice **ret_strings, size_t *ret_count);
 

@@ -171,7 +171,7 @@ static bool is_broken(const struct error *err)
 	return err && err->kind == ERR_UNAVAILABLE;
 }
 
-/* Takes over the link. */
+/* Sends the request on the link, and then returns the link to the pool or closes it. */
 static struct error *send_on(
 	struct op *op, struct server *server, struct ldap_link *link, struct request *request)
 {
@@ -184,7 +184,8 @@ static struct error *send_on(
 	return err;
 }
 
-/* Servers and firewalls drop idle connections, so only a new one shows that a server is down. */
+/* Tries an idle connection, and then a new one. Servers and firewalls drop idle connections, so
+ * only the failure of a new one shows that the server is down. */
 static struct error *send_to(struct op *op, const struct ldap_client *client, struct server *server,
 	struct request *request)
 {

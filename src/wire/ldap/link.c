@@ -190,7 +190,8 @@ void ldap_link_close(struct ldap_link *link)
 	free(link);
 }
 
-/* Servers also report a locked or inactive account with the last two. */
+/* Returns true if the result refuses this user's bind. Servers report a locked or inactive account
+ * also as LDAP_CONSTRAINT_VIOLATION or LDAP_UNWILLING_TO_PERFORM. */
 static bool is_refusal_of_user(int rc)
 {
 	return rc == LDAP_INVALID_CREDENTIALS || rc == LDAP_INAPPROPRIATE_AUTH ||

@@ -113,7 +113,8 @@ struct error *milter_link_send(
 	return op_release(op, mark, send_all(op, link, buf_as_slice(&packet)));
 }
 
-/* It waits before each read, so a milter that never pauses meets the deadline too. */
+/* Reads exactly `length` bytes. It checks the deadline before each read, so that a milter that
+ * never pauses times out too. */
 static struct error *receive(struct op *op, const struct milter_link *link, char *into,
 	size_t length, struct socket_wait *wait)
 {

@@ -83,7 +83,7 @@ static void take_notice(void *context, const PGresult *notice)
 		report_warning(link, message);
 }
 
-/* libpq's messages have advice on further lines. */
+/* Makes an error from the first line of libpq's message. The further lines have only advice. */
 static struct error *fail(
 	struct op *op, const struct pg_link *link, enum error_kind kind, const char *message)
 {
@@ -91,7 +91,7 @@ static struct error *fail(
 		message);
 }
 
-/* False at the deadline. */
+/* Waits for the events on the link's socket. Returns false if the deadline passes first. */
 static bool wait_for(const struct pg_link *link, short events, uint64_t until_ns)
 {
 	struct pollfd fd = {.fd = PQsocket(link->native), .events = events};
@@ -372,7 +372,8 @@ bool pg_is_running(struct pg_link *link)
 	return true;
 }
 
-/* It has no result: the caller repeats it while the statement runs. */
+/* Sends a cancel request, on a thread of its own. A failure is ignored, because the caller repeats
+ * the request for as long as the statement runs. */
 static void *send_cancel(void *cancel)
 {
 	char reason[256];
@@ -454,7 +455,8 @@ bool pg_read_boolean(struct slice cell)
 
 struct buf pg_array(struct arena *arena, enum pg_type type, size_t count)
 {
-	/* Dimensions, whether there may be NULLs, the items' type, the length, the first index. */
+	/* An array's header has the number of dimensions, whether there may be NULLs, the items'
+	 * type, the length and the first index. */
 	const uint32_t header[] = {1, 1, type, (uint32_t)count, 1};
 	struct buf array = buf_in(arena);
 	for (size_t i = 0; i < ARRAY_SIZE(header); i++)

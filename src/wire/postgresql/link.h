@@ -25,7 +25,7 @@ struct pg_request {
 	char sqlstate[6]; /* of the server's error, or empty */
 };
 
-/* ERR_UNAVAILABLE. */
+/* Connects to the host, or fails with ERR_UNAVAILABLE. */
 MUST_CHECK struct error *pg_connect(
 	struct op *op, const struct pg_host *host, uint64_t until_ns, struct pg_link **ret_link);
 void pg_close(struct pg_link *link);
@@ -57,14 +57,15 @@ void pg_cancel(const struct pg_link *link);
 /* Has the server closed this idle connection, or begun to? */
 bool pg_has_hung_up(const struct pg_link *link);
 
-/* For poll(). */
+/* Returns the link's socket, for poll(). */
 int pg_socket(const struct pg_link *link);
 
 /* Does not wait. The payload is in the operation's arena; its ptr is NULL if none has arrived. */
 MUST_CHECK struct error *pg_take_notification(
 	struct op *op, struct pg_link *link, struct slice *ret_payload);
 
-/* False if none has arrived by the deadline. It discards the notification. */
+/* Waits for a notification, and discards it. The result is false if none has arrived by the
+ * deadline. */
 MUST_CHECK struct error *pg_await_notification(
 	struct op *op, struct pg_link *link, uint64_t until_ns, bool *ret_has_arrived);
 
@@ -75,7 +76,7 @@ enum pg_type { PG_BYTEA = 17, PG_BIGINT = 20 };
 struct slice pg_bigint(struct arena *arena, uint64_t number);
 struct slice pg_boolean(bool value);
 
-/* NULL reads as 0, and as false. */
+/* These functions read SQL's NULL as 0 or false. */
 uint64_t pg_read_bigint(struct slice cell);
 bool pg_read_boolean(struct slice cell);
 

@@ -1,11 +1,12 @@
-/* The login dialogues. */
+/* Logs in to an IMAP, POP3 or ManageSieve server, from its greeting to its reply to the
+ * credentials. */
 
 #include "wire/remote/remote_private.h"
 
 #include "format/text/encoding.h"
 #include "format/login_reason.h"
 
-/* Of one reply. */
+/* One reply may have at most this many lines. */
 #define LINES_MAX 1000
 
 struct dialogue {
@@ -54,7 +55,7 @@ static struct error *refusal_in(const struct dialogue *d, struct slice rest, con
 	return refusal(d, code, rest);
 }
 
-/* RFC 4616 */
+/* Returns the SASL PLAIN response (RFC 4616) in base64. */
 static const char *plain_response(const struct dialogue *d)
 {
 	struct arena *arena = &d->op->arena;
@@ -142,7 +143,7 @@ static struct error *imap_log_in(const struct dialogue *d)
 		TRY(remote_start_tls(d->op, d->remote, d->login));
 	}
 	TRY(imap_require(d, "CAPABILITY"));
-	/* Dovecot's limits then count the client's address instead of ours. */
+	/* The ID command makes Dovecot apply its limits to the client's address instead of ours. */
 	if (d->login->client_address && imap_has_word(remote_capabilities(d->remote), SLICE("ID")))
 		TRY(imap_ask(d,
 			arena_printf(arena, "h ID (\"x-originating-ip\" %s)",

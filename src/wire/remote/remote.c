@@ -11,7 +11,7 @@
 #include "base/lexer.h"
 #include "base/tls_client.h"
 
-/* A POP3 server sends a message's lines as they are. */
+/* The limit is large, because a POP3 server sends a message's lines as they are, however long. */
 #define LINE_MAX_BYTES MIB(64)
 #define LITERAL_MAX_BYTES MIB(16)
 
@@ -43,7 +43,7 @@ struct error *remote_start_tls(
 	/* Text that was injected after STARTTLS must not pass for a protected reply. */
 	if (remote->used < remote->input.len)
 		return op_fail(op, ERR_UNAVAILABLE, "it sent data before the handshake");
-	/* Nor may capabilities from before it (RFC 9051 6.2.1). */
+	/* Capabilities from before the handshake are not protected either (RFC 9051 6.2.1). */
 	remote->capabilities.len = 0;
 	SSL *ssl = SSL_new(login->trust);
 	if (!ssl || !tls_client_expect_host(ssl, host)) {

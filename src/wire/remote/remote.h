@@ -12,7 +12,7 @@ struct remote;
 /* What a server has said against a login. */
 struct remote_refusal {
 	const char *reason; /* as login_reason gives it; NULL: the server has not refused */
-	bool is_outage;     /* it cannot check anybody's login now */
+	bool is_outage;     /* the server cannot check any login at present */
 };
 
 struct remote_login {
@@ -25,18 +25,19 @@ struct remote_login {
 	struct remote_refusal *refusal; /* result; may be NULL */
 };
 
-/* `ca_pem` empty: the system's CAs. The caller frees the result with SSL_CTX_free. */
+/* Creates a TLS context that trusts the CAs in `ca_pem`, or the system's if that is empty. The
+ * caller frees it with SSL_CTX_free. */
 MUST_CHECK struct error *remote_trust_new(struct op *op, struct slice ca_pem, SSL_CTX **ret_trust);
 
-/* ERR_DENIED: the server has rejected the credentials. Anything else, an untrusted certificate
- * included, is ERR_UNAVAILABLE. */
+/* Connects and logs in. Returns ERR_DENIED if the server rejects the credentials, and
+ * ERR_UNAVAILABLE for any other failure, including an untrusted certificate. */
 MUST_CHECK struct error *remote_open(
 	struct op *op, const struct remote_login *login, struct remote **ret_remote);
 
 /* Sends no QUIT, so a POP3 server changes nothing. Accepts NULL. */
 void remote_close(struct remote *remote);
 
-/* Of IMAP, after the login. */
+/* Returns the capabilities that an IMAP server has after the login. */
 struct slice remote_capabilities(const struct remote *remote);
 
 /* Frees `remote`, and leaves its socket and TLS state to the caller. *ret_unread, in the arena, has
@@ -44,15 +45,15 @@ struct slice remote_capabilities(const struct remote *remote);
 int remote_detach(
 	struct arena *arena, struct remote *remote, SSL **ret_ssl, struct slice *ret_unread);
 
-/* Adds a line end. The line is sent with the next read at the latest. */
+/* Sends a line, and adds its line end. The line may be buffered until the next read. */
 MUST_CHECK struct error *remote_send(struct op *op, struct remote *remote, const char *format, ...)
 	PRINTF_LIKE(3, 4);
 
-/* Without its end, and valid until the next read. */
+/* Reads a line without its line end. The line is valid until the next read. */
 MUST_CHECK struct error *remote_read_line(
 	struct op *op, struct remote *remote, struct slice *ret_line);
 
-/* A ManageSieve line with its literal, in the operation's arena. */
+/* Reads a ManageSieve line and its literal into the operation's arena. */
 MUST_CHECK struct error *remote_read_sieve(
 	struct op *op, struct remote *remote, struct sieve_line *ret_line);
 

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within wire/remote only. */
+/* This header is private to wire/remote. */
 
 #include "base/buf.h"
 #include "wire/remote/remote.h"
@@ -16,6 +16,6 @@ struct remote {
 MUST_CHECK struct error *remote_start_tls(
 	struct op *op, struct remote *remote, const struct remote_login *login);
 
-/* From the greeting to the reply to the credentials. */
+/* Reads the greeting, starts TLS if the address requires STARTTLS, and sends the credentials. */
 MUST_CHECK struct error *remote_log_in(
 	struct op *op, struct remote *remote, const struct remote_login *login);

@@ -125,7 +125,7 @@ bool s3_parse_versions(struct arena *arena, struct slice body, struct s3_version
 	return walk.event == XML_END;
 }
 
-/* Stores differ in the name of the root. */
+/* The root element's name is not checked, because it differs between stores. */
 bool s3_parse_retention(struct arena *arena, struct slice body, uint64_t *ret_until_us)
 {
 	struct walk walk;

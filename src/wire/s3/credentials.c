@@ -19,7 +19,7 @@
 
 HEALTH_SIGNAL(refresh_health, HEALTH_STORAGE, 3, "the S3 credentials cannot be renewed");
 
-/* They go into request headers. */
+/* Returns true if the value is safe to send in a request header. */
 static bool is_plain(struct slice value)
 {
 	return value.len <= VALUE_MAX && ascii_all_visible(value);
@@ -80,7 +80,8 @@ static struct error *read_keys(
 	return NULL;
 }
 
-/* The token is the proof, so the request is not signed. */
+/* Exchanges the web identity token for credentials. The token authenticates the request, so it is
+ * not signed. */
 static struct error *assume_role(struct op *op, const struct s3_config *config,
 	struct s3_credentials *ret_found, uint64_t *ret_lifetime_ns)
 {
@@ -203,7 +204,8 @@ const char *s3_credentials_refresh(struct op *op, struct s3 *s3)
 {
 	struct s3_credential_source *source = &s3->source;
 	uint64_t now_ns = clock_monotonic_ns(), due_ns = source->due_ns;
-	/* While the old ones are valid, one thread renews them and the others do not wait. */
+	/* While the old credentials are valid, one thread renews them and the other threads do not
+	 * wait. */
 	uint64_t claim_ns = now_ns + s3->config.stall_ms * NS_PER_MS + REREAD_NS;
 	bool is_valid = now_ns < source->valid_until_ns;
 	if (is_valid && (now_ns < due_ns || !atomic_compare_exchange_strong(

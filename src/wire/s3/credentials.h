@@ -26,7 +26,8 @@ struct s3_credential_source {
 MUST_CHECK struct error *s3_credentials_init(struct op *op, struct s3 *s3);
 void s3_credentials_done(struct s3 *s3);
 
-/* Fetches them if that is due. Returns NULL if there are valid ones, and else the reason. */
+/* Fetches new credentials if that is due. Returns NULL if there are valid credentials, and
+ * otherwise the reason why there are none. */
 const char *s3_credentials_refresh(struct op *op, struct s3 *s3);
 
 /* One profile of a shared credentials file. The slices point into `text`. */

@@ -129,7 +129,8 @@ struct s3_retention {
 MUST_CHECK struct error *s3_default_retention(
 	struct op *op, struct s3 *s3, struct s3_retention *ret_retention);
 
-/* The days count from now. An object that is locked for longer stays so. */
+/* Locks the object for the retention's number of days from now. An object that is already locked
+ * for longer keeps its lock. */
 MUST_CHECK struct error *s3_extend_retention(
 	struct op *op, struct s3 *s3, struct slice key, struct s3_retention retention);
 

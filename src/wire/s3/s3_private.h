@@ -178,7 +178,7 @@ bool s3_is_good(const struct s3_request *request);
 
 const char *s3_method_name(enum s3_method method);
 
-/* NULL: this machine forbids MD5. */
+/* Returns the Content-MD5 header, or NULL if this machine forbids MD5. */
 const char *s3_md5_header(struct op *op, struct slice body);
 
 /* Checks an object that should already exist. Returns NULL if it has this SHA-256, ERR_EXISTS if it

@@ -39,7 +39,7 @@ METRIC_HISTOGRAM(
 struct handle_set {
 	CURLM *multi;
 	CURL **easies;      /* created on first use */
-	size_t connections; /* at most: the widest call that has used it */
+	size_t connections; /* the most connections that any call has used with this set */
 	struct handle_set *next;
 };
 
@@ -119,7 +119,8 @@ static struct handle_set *take_idle(struct handle_set_pool *pool, size_t wanted)
 	return handle_set;
 }
 
-/* It never waits, so a delivery gets its connection whatever else the node is reading. */
+/* Takes an idle handle set, or makes a new one. It never waits for a set, so that other reads on
+ * the node cannot delay a delivery. */
 static struct handle_set *take_handle_set(struct handle_set_pool *pool, size_t requests)
 {
 	const size_t wanted = MAX_OF(MIN_OF(requests, pool->width), (size_t)1);
@@ -128,7 +129,7 @@ static struct handle_set *take_handle_set(struct handle_set_pool *pool, size_t r
 	if (!handle_set)
 		return NULL;
 	handle_set->connections = MAX_OF(handle_set->connections, wanted);
-	/* One more, because a redirect leads to a second host. */
+	/* The set keeps one more connection, because a redirect leads to a second host. */
 	curl_multi_setopt(
 		handle_set->multi, CURLMOPT_MAXCONNECTS, (long)handle_set->connections + 1);
 	return handle_set;
@@ -178,7 +179,7 @@ static bool has_name(struct slice line, struct slice name, struct slice *ret_val
 	return true;
 }
 
-/* "bytes 0-99/1234" */
+/* Returns the total size in a Content-Range such as "bytes 0-99/1234". */
 static uint64_t total_of(struct slice content_range)
 {
 	uint64_t total;

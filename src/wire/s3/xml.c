@@ -30,7 +30,7 @@ static bool is_all_blank(struct slice text)
 	return slice_trim(text).len == 0;
 }
 
-/* "ns:Name attribute=..." -> "Name"; *ret_rest: what follows the name. */
+/* Takes "Name" from a tag such as "ns:Name attribute=...". *ret_rest is what follows the name. */
 static bool take_name(struct slice tag, struct slice *ret_name, struct slice *ret_rest)
 {
 	size_t end = 0;
@@ -87,7 +87,7 @@ static enum xml_event open_element(struct xml *xml, struct slice tag)
 	return XML_OPEN;
 }
 
-/* "#38" or "#x26" */
+/* Parses a character reference such as "#38" or "#x26". */
 static bool parse_character(struct slice entity, uint32_t *ret_code)
 {
 	bool is_hex = slice_starts_with_nocase(entity, SLICE("#x"));

@@ -25,7 +25,8 @@ struct smtp_link {
 	char output[OUTPUT_SIZE];
 };
 
-/* The socket to a tunnel does not tell whether the peer or the child is at fault. */
+/* Asks the tunnel for the cause of an error, because its socket does not show whether the peer or
+ * the child has failed. */
 static struct error *explain(struct op *op, struct smtp_link *link, struct error *err)
 {
 	return link->tunnel.child.kind ? tunnel_explain(op, &link->tunnel, err) : err;
@@ -272,7 +273,7 @@ void smtp_link_close(struct smtp_link *link, bool sends_quit)
 {
 	if (!link)
 		return;
-	/* No mail depends on this courtesy, so it is tried once and the reply is not awaited. */
+	/* No mail depends on QUIT, so it is sent once and its reply is not awaited. */
 	if (sends_quit && send_some(link, SLICE("QUIT\r\n")) > 0 && link->ssl)
 		(void)SSL_shutdown(link->ssl);
 	SSL_free(link->ssl);

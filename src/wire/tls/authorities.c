@@ -15,7 +15,7 @@ struct loaded {
 	uint64_t stamp;
 };
 
-/* Those of the request that the spawner serves now. */
+/* The CA certificates for the request that the spawner is serving. */
 static const struct loaded *current;
 
 static const char *system_path(const char *variable, const char *usual)

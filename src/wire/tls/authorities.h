@@ -10,11 +10,12 @@
 /* ERR_INVALID unless this is a readable file of PEM certificates. */
 MUST_CHECK struct error *authorities_check_file(struct op *op, const char *file);
 
-/* The setup of a child whose kind has the next two functions. A NULL `ca_file` selects the
- * system's authorities. */
+/* Encodes the setup of a child whose kind uses authorities_warm_up() and authorities_prepare(). A
+ * NULL `ca_file` selects the system's CA certificates. */
 struct slice authorities_encode(const char *ca_file);
 
-/* Loads them, unless they are loaded and their files have not changed. */
+/* Loads the CA certificates in the spawner, unless they are loaded and their files have not
+ * changed. */
 void authorities_warm_up(struct slice setup);
 MUST_CHECK struct error *authorities_prepare(struct op *op, struct slice setup);
 

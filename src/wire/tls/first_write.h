@@ -1,13 +1,13 @@
 #pragma once
 
-/* Tells a child's own failure from its peer's. In TLS the client speaks first, so until the child
- * has tried to write, the peer can have done nothing wrong but to hang up. For a child with one
- * connection. */
+/* Distinguishes a child's own failure from its peer's. In TLS the client writes first, so a failure
+ * before the child's first write is the child's own, unless the peer has closed the connection. The
+ * state is global, so the child may have only one connection. */
 
 #include <openssl/ssl.h>
 #include <stdbool.h>
 
-/* Call it before the handshake. */
+/* Starts to record the writes of the context's connection. Call it before the handshake. */
 void first_write_watch(SSL_CTX *context);
 
 /* After a failure: did it come before the first write, with the peer still connected? */

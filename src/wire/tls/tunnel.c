@@ -22,7 +22,7 @@ static struct slice encode_peer(struct arena *arena, const struct tunnel_peer *p
 	return buf_as_slice(&out);
 }
 
-/* Keeps the cause for later calls, and returns it. */
+/* Records why the tunnel has ended, for later calls, and returns that as an error. */
 static struct error *end(
 	struct op *op, struct tunnel *tunnel, enum error_kind kind, const char *cause)
 {
@@ -66,7 +66,7 @@ enum tunnel_news tunnel_news_decode(
 	return news <= TUNNEL_CANNOT_BEGIN ? (enum tunnel_news)news : TUNNEL_MALFORMED;
 }
 
-/* The end of the tunnel is an error. */
+/* Receives the child's next message. A message that the tunnel has ended becomes an error. */
 static struct error *hear(
 	struct op *op, struct tunnel *tunnel, enum tunnel_news *ret_news, const char **ret_text)
 {
@@ -102,11 +102,13 @@ struct error *tunnel_explain(struct op *op, struct tunnel *tunnel, struct error 
 	if (*tunnel->ending)
 		return op_fail(op, tunnel->ending_kind, "%s", tunnel->ending);
 
-	/* A child that has ended takes no ping, and then its last message or its silence tells. */
+	/* The ping shows whether the child still runs. If it has ended, its last message has the
+	 * cause, and the lack of one means that the child has failed. */
 	enum tunnel_news news = TUNNEL_MALFORMED;
 	const char *text;
 	(void)child_send(&tunnel->child, SLICE("ping"));
 	TRY(hear(op, tunnel, &news, &text));
-	/* The plain socket fails only after the child has said why. */
+	/* A working child reports the cause before it closes the plain socket, so a closed socket
+	 * without a report is the child's failure. */
 	return err->kind == ERR_TIMEOUT ? err : blame(op, tunnel, "has closed its socket");
 }

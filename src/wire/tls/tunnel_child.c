@@ -110,7 +110,7 @@ static bool expect_identity(struct relay *relay, struct slice job)
 	return true;
 }
 
-/* Empty if the certificate is good. */
+/* Returns what is wrong with the peer's certificate, or an empty string. */
 static const char *certificate_fault(const struct relay *relay)
 {
 	const long result = SSL_get_verify_result(relay->ssl);
@@ -172,7 +172,7 @@ static bool pass_inwards(struct relay *relay)
 		relay->incoming = slice_of(relay->incoming_bytes, (size_t)len);
 	}
 
-	/* A server that has closed its end wants no more. */
+	/* If the server has closed its end of the plain socket, the bytes are discarded. */
 	const ssize_t sent = write(PLAIN, relay->incoming.ptr, relay->incoming.len);
 	if (sent > 0 || errno != EAGAIN)
 		relay->incoming = sent > 0 ? slice_from(relay->incoming, (size_t)sent) : SLICE_NONE;

@@ -77,7 +77,8 @@ void exchange_free(struct exchange *exchange)
 	free(exchange);
 }
 
-/* The heartbeat is what ends a write to a broker that has stopped reading. */
+/* Connects with a heartbeat, because nothing else ends a write to a broker that has stopped
+ * reading. */
 static struct error *connect_to(struct op *op, struct exchange *exchange, const char *login)
 {
 	const struct rabbitmq_host host = {exchange->address.host, exchange->address.port};
@@ -150,7 +151,8 @@ struct error *exchange_publish(struct op *op, struct exchange *exchange, const c
 	const struct exchange_message *message)
 {
 	AUTO_LOCK(&exchange->lock);
-	/* Nobody sends heartbeats between two calls, so the broker closes an idle connection. */
+	/* The library sends no heartbeats between two calls, so the broker closes an idle
+	 * connection. */
 	if (clock_monotonic_ns() - exchange->used_ns > exchange->options.heartbeat_ms * NS_PER_MS)
 		disconnect(exchange);
 	struct error *err = publish(op, exchange, login, message);

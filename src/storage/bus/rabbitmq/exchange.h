@@ -13,7 +13,8 @@ struct exchange_address {
 
 bool exchange_is_url(struct slice url);
 
-/* amqp[s]://HOST[:PORT][/VHOST]/EXCHANGE, with percent-encoding. The texts are in the arena. */
+/* Parses amqp[s]://HOST[:PORT][/VHOST]/EXCHANGE, which may have percent escapes. The strings are in
+ * the arena. */
 bool exchange_parse_url(
 	struct arena *arena, struct slice url, struct exchange_address *ret_address);
 
@@ -22,7 +23,7 @@ struct exchange;
 /* The URL must be valid. If `ca_file` is NULL, the system's CAs are used. The connection is opened
  * on first use. */
 struct exchange *exchange_new(struct slice url, const char *ca_file, uint64_t timeout_ms);
-void exchange_free(struct exchange *exchange); /* NULL is fine */
+void exchange_free(struct exchange *exchange); /* accepts NULL */
 
 struct exchange_message {
 	struct slice routing_key;
