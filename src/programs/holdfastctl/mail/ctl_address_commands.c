@@ -92,7 +92,7 @@ const struct ctl_command ctl_address_commands[] = {
 		"Sets that limit. 0 uses outbound.daily_recipients.",
 		"example.org 500", .done = "Set the sending limit of $1."},
 	{"domain", "quota", "DOMAIN BYTES{bytes} MESSAGES{count}", {"PUT /v1/domains/{domain}/quota"},
-		"Sets the default quota of each user in a domain. BYTES may have a unit. 0 means unlimited.",
+		"Sets the default quota of each user in a domain. BYTES may have a unit. 0 uses the default of the server.",
 		"example.org 5G 0", .done = "Set the default quota of $1."},
 	{"domain", "reports", "DOMAIN [DAYS{days}]", {"GET /v1/domains/{domain}/reports"},
 		"Sums up the DMARC and TLS reports of the last 30 days: who sends in the name of the domain, what fails, and who has reported it.",
