@@ -20,8 +20,8 @@
 #include "mta/intake/own_mail.h"
 #include "mta/transport/names.h"
 
-/* A report returns a larger message only if the sender has asked for it, and never one above
- * outbound.max_returned_size. */
+/* A report returns a message above this size only if the sender has asked for that, and never one
+ * above outbound.max_returned_size. */
 #define RETURNED_DEFAULT_MAX KIB(100)
 #define LINE_WIDTH 76
 #define LINE_MAX_BYTES 900

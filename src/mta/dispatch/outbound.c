@@ -170,7 +170,8 @@ static struct queue_route route(struct op *op, void *context, struct slice sende
 	return (struct queue_route){found.destination, found.concurrency, found.mails_per_minute};
 }
 
-/* Mail without a submitter comes from a trusted network, or from the server itself. */
+/* Signs the mail with DKIM. Mail that is not forwarded and has no submitter comes from a trusted
+ * network or from the server itself, and dkim_signer_sign_for_network() chooses its key. */
 static struct error *sign(struct op *op, struct outbound *outbound, const struct queue_item *item,
 	struct slice content, struct slice *ret_fields)
 {
@@ -254,8 +255,8 @@ static struct transport_attempt attempt_of(const struct queue_item *item)
 		.is_retry = item->group.attempts > 1};
 }
 
-/* The MX of the recipient's domain has led back to this server. If the domain is ours, and so only
- * marked as hosted elsewhere, the mail is taken in like mail from outside. */
+/* The MX of the recipient's domain has led back to this server. If the domain is one of ours that
+ * is marked as hosted elsewhere, the mail is taken in like mail from outside. */
 static struct error *take_back(struct op *op, struct outbound *outbound,
 	const struct queue_item *item, struct slice content, struct queue_recipient *recipient)
 {
@@ -457,7 +458,7 @@ static void deliver_or_relay(struct op *op, struct outbound *outbound,
 	op->deadline_ns = 0;
 	if (err)
 		defer_after(op, item, recipient, err);
-	else if (has_changed) /* the placeholder is an unknown recipient */
+	else if (has_changed) /* fails as an unknown recipient */
 		deliver_locally(op, outbound, item, mail, recipient,
 			(struct account_id){recipient->account});
 	else if (user.state == LIVES_AWAY)
@@ -533,7 +534,8 @@ static void send_group(struct op *op, void *context, struct queue_attempt *attem
 			outbound->options.accounts, attempt, send_remote, outbound);
 }
 
-/* A suspended tenant's mail still reaches its own mailboxes. */
+/* Must the group wait because `tenant` is suspended? A suspended tenant's mail still reaches the
+ * tenant's own mailboxes. */
 static struct error *is_held_for(struct op *op, struct accounts *accounts,
 	const struct queue_item *item, struct tenant_ref tenant, struct slice address, bool *ret_is)
 {
@@ -585,7 +587,8 @@ static bool sender_wants_report(
 	       (recipient->state == QUEUE_FAILED || mail_may_be_answered(item->envelope.flags));
 }
 
-/* A failed forward needs its copy even if the sender wants no report. */
+/* A failed forward always counts as needing a report, even if the sender wants none, because the
+ * report step also stores a copy of the refused mail. */
 static bool wants_report(const struct queue_item *item, const struct queue_recipient *recipient)
 {
 	return sender_wants_report(item, recipient) || forward_has_failed(item, recipient);

@@ -21,7 +21,7 @@ struct outbound_options {
 	const char *server_name;
 	/* Each flag is set if a webhook or a listener subscribes to the event of that name. */
 	bool tells_relayed, tells_delayed, tells_bounced;
-	bool is_local_only; /* as in struct queue_carrier */
+	bool is_local_only; /* deliver only to local mailboxes, and send no reports */
 };
 
 /* Borrows everything in `options`. The queue can be inspected at once, but takes and sends mail

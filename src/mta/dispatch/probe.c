@@ -19,7 +19,8 @@ struct prober {
 	/* The probes in progress. Without this record, an old server that probes us in turn would
 	 * cause a recursion until no thread is left. */
 	struct hash_map under_way;
-	struct hash_map counts; /* by inbound route: its probes under way, as a size_t in `arena` */
+	/* Maps an inbound route to the number of its running probes, a size_t in `arena`. */
+	struct hash_map counts;
 	struct arena arena;
 };
 

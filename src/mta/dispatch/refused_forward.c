@@ -175,8 +175,8 @@ struct error *refused_forward_keep(struct op *op, const struct delivery_service 
 	struct repository_mail mail;
 	TRY(failed_mail_describe(op, service->accounts, item, content, &mail));
 
-	/* A release passes the mail through the alias or forward again, which adds its own fields.
-	 */
+	/* The mail is stored for the alias or the forwarding address, and without our header
+	 * fields. A release passes the mail through that address again, which adds the fields. */
 	const bool is_users =
 		!uuid_is_nil(forwarder_of(item)) &&
 		(!item->group.forwarder_address.len ||

@@ -98,7 +98,7 @@ static struct rule_decision decide(struct rule_run *run, const struct queue_reci
 	return rules_decide(run, &(struct rule_recipient){one->original, &target, true, &result});
 }
 
-/* The steps that can fail come first, so that a retry sends no notice twice. */
+/* The steps that can fail come first, so that a retry sends none of the rules' notices twice. */
 static struct error *carry_out(struct op *op, const struct delivery_service *service,
 	struct queue_item *item, const struct rule_decision *decisions, struct slice content)
 {

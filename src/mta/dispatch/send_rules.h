@@ -20,7 +20,7 @@ struct send_batch {
 typedef void (*batch_sender)(struct op *op, void *context, struct queue_attempt *attempt,
 	const struct send_batch *batch);
 
-/* The result stage uses the next two functions too. */
+/* This function and the next serve the result stage as well as the send stage. */
 struct rule_facts queued_facts(const struct queue_item *item, struct slice content);
 MUST_CHECK struct error *keep_queued(struct op *op, struct mail_store *store,
 	struct accounts *accounts, const struct queue_item *item, const struct send_batch *batch,

@@ -2,8 +2,9 @@
 
 #include "users/directory/tenants/tenants.h"
 
-/* This id replaces the operator's in a copy that is made after the address has changed hands,
- * because the copy's own time would make the next owner's accounts look older than the mail. */
+/* A copy of a mail records this id in place of the operator's if the address has already changed
+ * hands. With the operator's id, ownership_decide() would compare the new owner's account with the
+ * copy's later time, and conclude that the address has not changed hands. */
 #define FORMER_TENANT_ID ((struct uuid){.bytes = {[15] = 2}})
 
 struct error *ownership_decide(struct op *op, struct accounts *accounts, struct uuid recorded,

@@ -13,8 +13,8 @@ struct safeguards {
 extern struct safeguards safeguards;
 extern const struct setting safeguard_settings[];
 
-/* `flags` is a set of enum queue_mail_flag. Forwarding gives the mail our envelope sender, so we
- * vouch for it. */
+/* May the mail be forwarded to another server? Forwarding gives the mail our envelope sender, so we
+ * vouch for it. `flags` is a set of enum queue_mail_flag. */
 static inline bool mail_may_be_forwarded(unsigned flags)
 {
 	return !safeguards.withholds_junk || !(flags & (QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR));

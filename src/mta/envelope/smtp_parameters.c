@@ -95,7 +95,7 @@ static bool take_holduntil(struct mail_parameters *given, struct slice value)
 struct parameter_row {
 	struct slice name;
 	bool (*take)(struct mail_parameters *given, struct slice value);
-	unsigned needs; /* enum smtp_offer; 0: it is always offered */
+	unsigned needs; /* the enum smtp_offer that the parameter requires; 0: none */
 };
 
 static const struct parameter_row mail_parameters[] = {

@@ -94,8 +94,9 @@ static struct slice mapped_refusal(const struct delivery_recipient *recipient)
 	return recipient->target_count ? recipient->targets[0].reply : SLICE_NONE;
 }
 
-/* A node with an empty store takes its own users for the inner server's, and that server would
- * refuse them permanently. confirm_refusal() defers the mail in that case. */
+/* Asks the inner server about the recipient. A node with a blank store knows no users, so it asks
+ * about its own users too, and the inner server would refuse them permanently. confirm_refusal()
+ * defers the mail in that case. */
 static struct error *ask_inner_server(struct op *op, const struct delivery_service *service,
 	const struct delivery_recipient *recipient, struct slice *ret_refusal)
 {

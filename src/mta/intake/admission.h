@@ -6,8 +6,8 @@
 #include "mta/local/deliver.h"
 #include "mta/rules/rules.h"
 
-/* Asks the rules of a stage before DATA; `recipient` is for STAGE_RCPT. The decision has only its
- * verdict, reply, error and firings, which are in the operation's arena. */
+/* Runs the rules of a stage before DATA. `recipient` is used at STAGE_RCPT. The decision has only
+ * its verdict, reply, error and firings, which are in the operation's arena. */
 struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enum rule_stage stage,
 	const struct rule_facts *facts, const struct delivery_recipient *recipient);
 

@@ -86,7 +86,8 @@ static bool is_listed(struct plan *plan, const struct delivery_recipient *recipi
 	return false;
 }
 
-/* Returns the author's alignment, which is known even without a DMARC record. */
+/* Returns whether SPF or DKIM passed for a domain that is aligned with the author's. That result is
+ * known even without a DMARC record. */
 static enum auth_result alignment_of(const struct plan *plan)
 {
 	const struct auth_results *auth = plan->facts.auth;

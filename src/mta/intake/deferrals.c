@@ -9,8 +9,8 @@ HEALTH_SHARE(deferred, .concern = HEALTH_SERVICE, .subjects = 3, .percent = 10,
 
 bool deferrals_is_our_fault(const struct error *fault)
 {
-	/* A mail that the mail guard has refused has its own finding, and says nothing about other
-	 * mail. */
+	/* A refusal by the crash guard (mail_guard.h) has its own health finding, and says nothing
+	 * about other mail. */
 	return fault && fault->kind != ERR_LIMIT && fault->kind != ERR_NOT_FOUND &&
 	       !mail_guard_has_refused(fault);
 }

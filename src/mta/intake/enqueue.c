@@ -281,7 +281,7 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 	if (mail->tracker)
 		request.envelope.submission = mail->tracker->submission;
 	struct queue *local_queue = a->service->local_queue;
-	/* A home that does not answer may have used up the operation's time. */
+	/* A direct delivery to an unreachable home may have used up the operation's time. */
 	if (local_queue && op_time_left_ns(a->op) < ENQUEUE_MIN_NS)
 		a->op->deadline_ns = clock_monotonic_ns() + ENQUEUE_MIN_NS;
 	TRY(queue_add(a->op, local_queue ? local_queue : a->service->queue, &request));

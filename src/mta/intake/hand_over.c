@@ -24,8 +24,8 @@ static bool needs_queue(
 	return members > DIRECT_MEMBERS_MAX;
 }
 
-/* A direct delivery leaves a takeover to the queue's attempt, so that the client does not wait for
- * it. */
+/* If there is a local queue, a direct delivery does not wait while another home takes the account
+ * over. The queue's attempt waits instead, so that the client does not have to. */
 static void deliver_directly(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, struct addressee *addressee, bool needs_key)
 {
@@ -58,7 +58,8 @@ void hand_over(struct op *op, const struct delivery_service *service, struct del
 		enqueue(op, service, mail, group, count, must_report);
 		return;
 	}
-	/* A delivery that the queue may repeat needs a key, because a failure can be uncertain. */
+	/* A delivery that the queue may repeat needs an idempotency key, because a failed delivery
+	 * may have taken effect. */
 	bool may_queue = service->local_queue || (service->queue && (count > 1 || must_report));
 	struct addressee **failed = ARENA_ARRAY(&op->arena, struct addressee *, count);
 	size_t failed_count = 0;
@@ -75,8 +76,8 @@ void hand_over(struct op *op, const struct delivery_service *service, struct del
 			failed[failed_count++] = group[i];
 	}
 	/* With sending off, no bounce can report a full mailbox, and a refusal would be wrong for
-	 * the recipients who have the mail. Mail from a repository stays in the repository
-	 * instead. */
+	 * the recipients who have the mail. So the full mailbox takes the mail too, unless the mail
+	 * comes from a repository and can stay there. */
 	const bool overfills = is_accepted && !service->queue && uuid_is_nil(mail->stored_id);
 	for (size_t i = 0; overfills && i < count; i++) {
 		if (!group[i]->outcome.err || group[i]->outcome.err->kind != ERR_LIMIT)

@@ -26,8 +26,9 @@ static struct error *has_local_author(
 	return NULL;
 }
 
-/* Postfix adds its own domain to an address that has none. It also ends the header at a malformed
- * line, and a missing From field is then filled in with the envelope sender. */
+/* Could the inner server give the mail another author? Postfix adds its own domain to an address
+ * that has none. It also ends the header at a malformed line, and then fills in a missing From
+ * field with the envelope sender. */
 static bool author_could_change(struct arena *arena, struct slice content)
 {
 	struct header_field field;
@@ -47,8 +48,8 @@ struct error *inner_server_needs_field(
 	struct header_field field;
 	const bool is_trusted = mail->flags & QUEUE_MAY_SIGN;
 	*ret_needs = false;
-	/* Mail from a trusted network needs no field, because that network could have any mail
-	 * signed directly. */
+	/* Mail from a trusted network needs no UNTRUSTED_FIELD, because that network could have any
+	 * mail signed directly. */
 	if (is_trusted && ID_IS_NIL(mail->submitter))
 		return NULL;
 
@@ -62,7 +63,7 @@ struct error *inner_server_needs_field(
 	if (*ret_needs || is_trusted || !header_find(mail->content, SLICE("List-Id"), &field))
 		return NULL;
 
-	/* The envelope sender selects the key for a list post whose author is not local. */
+	/* The envelope sender selects the DKIM key for a list post whose author is not local. */
 	bool is_sender_local, is_author_local;
 	TRY(is_local(op, accounts, address_domain(mail->sender), &is_sender_local));
 	TRY(has_local_author(op, accounts, mail->content, &is_author_local));

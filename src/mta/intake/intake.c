@@ -178,7 +178,8 @@ static void store_in_repositories(struct processing *p, enum storing_kind kind)
 
 /* ---- Legal holds ---- */
 
-/* `done` has the accounts that have been handled already. */
+/* Puts the mail into the vault of each user on legal hold who forwards it without keeping a copy.
+ * `done` has the accounts that have been handled already. */
 static struct error *keep_for_forwarders(
 	struct plan *plan, const struct delivery_recipient *recipient, struct hash_map *done)
 {

@@ -8,7 +8,7 @@
 
 struct intake_request {
 	struct delivery_mail *mail;                  /* filters may change it */
-	const struct delivery_recipient *recipients; /* resolved */
+	const struct delivery_recipient *recipients; /* already resolved to their targets */
 	size_t recipient_count;
 	bool has_own_replies; /* each recipient gets its own reply, as in LMTP */
 	bool must_report;     /* no client waits for a reply, so every failure is bounced */
@@ -18,7 +18,8 @@ struct intake_request {
 	struct rule_client client;
 	const struct auth_results *auth; /* NULL: not checked yet */
 	struct slice signed_content;     /* as received, for DKIM; empty: mail->content */
-	bool lifts_spam_verdict;         /* as an allow list does, for every recipient */
+	/* Ignore the spam verdict for every recipient, as an allow list would. */
+	bool lifts_spam_verdict;
 };
 
 enum outcome_kind {
@@ -34,7 +35,8 @@ enum outcome_kind {
 struct intake_outcome {
 	enum outcome_kind kind;
 	size_t given; /* the index of the recipient in the request */
-	bool is_copy; /* a rule or a filter added it, and the sender must not learn of it */
+	/* A rule or a filter added this target, and the sender must not learn of it. */
+	bool is_copy;
 	struct slice name;
 	struct error *err;    /* the cause of a refusal, unless `reply` is set */
 	struct slice reply;   /* the SMTP reply of a refusal without `err` */
@@ -51,7 +53,7 @@ struct intake_reply {
 	struct slice refusal; /* an SMTP reply */
 	struct error *fault;  /* the failure of a rule, filter or store behind `refusal`, if any */
 	struct uuid queue_id; /* nil: nothing was queued */
-	bool has_direct;      /* some account has the mail already */
+	bool has_direct;      /* some account has got the mail by direct delivery */
 	enum { RETRIES_NONE, RETRIES_SOME, RETRIES_ALL } retries;
 };
 

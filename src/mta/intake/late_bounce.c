@@ -30,13 +30,15 @@ static const char *describe_forwarder(
 struct error *late_bounce_prepare(
 	struct op *op, struct accounts *accounts, bool has_copy, struct queue_target *target)
 {
-	/* A bounce that is passed on to the first sender comes from an SRS address itself. */
+	/* Only a forward with an SRS sender gets the field. If `via` is an SRS address, the mail is
+	 * itself a bounce on its way back to the original sender. */
 	if (!srs_is_address(target->sender) || !target->via.len || srs_is_address(target->via))
 		return NULL;
 	struct slice hash;
 	const char *text = describe_forwarder(&op->arena, has_copy, target);
 	struct error *err = srs_sign(op, accounts, target->sender, slice_from_cstr(text), &hash);
-	/* The sender can be another server's SRS address, which was left as it is. */
+	/* Signing fails for another server's SRS address, which was left as it is. Such mail gets
+	 * no field. */
 	if (err)
 		return error_is_temporary(err) ? err : NULL;
 	target->header = slice_printf(&op->arena, SLICE_FMT FORWARDER_FIELD SLICE_FMT " %s\r\n",
@@ -44,14 +46,15 @@ struct error *late_bounce_prepare(
 	return NULL;
 }
 
-/* Returns the value of the first such field in the body, or nothing. */
+/* Returns the value of the first field in the body that begins with `start`, or an empty slice. */
 static struct slice quoted_field(struct slice body, struct slice start)
 {
 	const struct slice rest = slice_from(body, slice_find(body, start) + start.len);
 	return slice_trim(slice_range(rest, 0, slice_find_char(rest, '\n')));
 }
 
-/* Some servers write plain text instead of a delivery status notification. */
+/* Does the bounce report a failure? A bounce without any Action field does, because some servers
+ * write plain text instead of a delivery status notification. */
 static bool reports_failure(struct slice body)
 {
 	const struct slice start = SLICE("\nAction:");

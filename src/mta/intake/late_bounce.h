@@ -13,7 +13,7 @@ MUST_CHECK struct error *late_bounce_prepare(
 
 /* What a bounce says about the mail that it returns. None of it is verified. */
 struct late_bounce {
-	bool is_failure;         /* the bounce reports more than a delay or a delivery */
+	bool is_failure;         /* the bounce reports a failure, not a delay or a delivery */
 	bool is_of_forward;      /* the returned header has Delivered-To */
 	struct slice hash, text; /* the two parts of the signed field; empty without one */
 };

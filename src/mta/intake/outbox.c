@@ -157,7 +157,7 @@ struct error *outgoing_finish(
 	struct error *err = document_read(op, service->store, entry->content, &stored);
 	if (!err)
 		err = outgoing_decode(op, stored, &outgoing);
-	/* The content of an entry that was being removed may have been collected. */
+	/* If the entry was being removed, garbage collection may have deleted its content. */
 	if (err && err->kind == ERR_CORRUPT && has_final_result(&earlier.history, SLICE_NONE))
 		return outbox_remove(op, service->store, account, entry, 1);
 	TRY(err);

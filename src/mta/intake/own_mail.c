@@ -75,8 +75,9 @@ static bool is_suspect(unsigned flags)
 	return flags & QUEUE_IS_JUNK || !mail_may_be_answered(flags);
 }
 
-/* The operator must be notified of held mail even if a program wrote that mail. A notice to a local
- * mailbox starts no loop, and a notice that a script redirects keeps its null sender. */
+/* May this notice be sent although the mail is automatic? The operator must learn of held mail even
+ * if a program wrote it. A notice to local mailboxes starts no loop, because it keeps its null
+ * sender even if a script redirects it. */
 static bool may_report_automatic(
 	struct op *op, const struct notifier *notifier, const struct rule_notice *notice)
 {

@@ -16,9 +16,10 @@ struct addressee {
 	bool is_replaced;    /* discarded, because other addressees get the mail instead */
 	struct intake_outcome outcome;
 	struct uuid message; /* the message's id, if it was stored directly */
-	bool is_charged;     /* counted against the limit of the user who forwards */
-	bool is_over_limit;  /* this mailbox gets the mail in place of its forward */
-	bool allows_author;  /* the author is allowed, so the spam verdict does not apply */
+	bool is_charged;     /* the forward counts against the forwarding user's daily limit */
+	/* A daily limit has stopped the forward, so this mailbox gets the mail. */
+	bool is_over_limit;
+	bool allows_author; /* an allow list has the author, so the spam verdict does not apply */
 };
 
 struct inbound_verdict;
@@ -38,8 +39,9 @@ struct plan {
 	bool is_stopped_by_filter; /* a spam or virus filter refuses or discards the mail */
 	struct slice author;     /* a scanned mail's only From address, normalised; may be empty */
 	bool has_allowed_author; /* the author is authenticated and on an allow list */
-	bool may_have_allowed_author;              /* reading a list or the DNS has failed */
-	const struct inbound_verdict *as_stranger; /* for crossing.c; NULL: not checked yet */
+	bool may_have_allowed_author; /* reading a list or the DNS has failed */
+	/* The mail's authentication as a stranger's (crossing.c); NULL: not checked yet. */
+	const struct inbound_verdict *as_stranger;
 };
 
 /* The caller ends plan->run. An addressee whose rules fail is deferred. */

@@ -1,4 +1,9 @@
-/* Rebuilds the request for a mail in a repository, and removes the mail once it is accepted. */
+/* Takes mail out of a repository by passing it to intake() again. The stored recipients are
+ * resolved again, and an address that has passed to another tenant meanwhile does not get the mail.
+ * release_mail() skips the filters and rules, whereas reprocess_mail() and release_spam() run them.
+ * A recipient is removed from the stored mail only after intake() has accepted the mail for it, and
+ * the mail is deleted with its last recipient. The idempotency key comes from the mail's id in the
+ * repository, so a call that is repeated after a crash gives a mailbox no second copy. */
 
 #include "mta/intake/release.h"
 
@@ -25,8 +30,8 @@ static struct error *find_owners(struct op *op, struct accounts *accounts,
 		stored->envelope.sender, &ret_owners->sender);
 }
 
-/* The idempotency key comes from the mail's id, so a repeated call gives a mailbox no second copy.
- * The operation may handle many mails, so the operation's id cannot identify this mail. */
+/* Builds the delivery_mail for a stored mail. `stored_id` supplies the idempotency key. The
+ * operation's id cannot do that, because one operation may handle many mails. */
 static struct delivery_mail mail_of(
 	struct op *op, const struct repository_mail *stored, const struct owners *owners)
 {
@@ -57,8 +62,8 @@ static struct error *require_same_tenant(
 		SLICE_ARG(address));
 }
 
-/* The record has no tenant for the targets of an alias. So a mailbox in another tenant gets the
- * mail only if it had its address when the mail was stored. */
+/* The stored mail records no tenant for the targets of an alias. So a mailbox in another tenant
+ * gets the mail only if it already had its address when the mail was stored. */
 static struct error *require_same_target_owners(struct op *op,
 	const struct delivery_service *service, const struct repository_mail *stored,
 	const struct delivery_recipient *recipient)
@@ -86,9 +91,9 @@ static bool is_refused_forward(
 	return kept->original.len && slice_equal(stored->envelope.protocol, SLICE("queue"));
 }
 
-/* If the alias or forward still has the target that refused the mail, only that target gets the
- * mail. Otherwise the operator has corrected the address, and all its present targets get the
- * mail. */
+/* Resolves the recipient of a refused forward. If the alias or forward still has the target that
+ * refused the mail, only that target gets the mail. Otherwise the operator has corrected the alias
+ * or forward, and all its present targets get the mail. */
 static struct error *resolve_forward(struct op *op, const struct delivery_service *service,
 	const struct repository_mail *stored, const struct repository_recipient *kept,
 	struct delivery_recipient *ret_recipient)
@@ -112,7 +117,8 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 	struct error *err = delivery_resolve(op, service, false, &now);
 	if (err)
 		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->original));
-	/* A member's own forward to the same address is another target. */
+	/* Find the target that refused. A group member's own forward to the same address does not
+	 * count as that target. */
 	for (size_t i = 0; i < now.target_count; i++)
 		if (slice_equal(now.targets[i].address, kept->address) &&
 			(ID_IS_NIL(now.targets[i].account) ||
@@ -124,8 +130,9 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 	return require_same_target_owners(op, service, stored, &now);
 }
 
-/* A final target is not expanded again, unless its address is no longer final. An address that was
- * local stays local, even if its domain has been removed since. */
+/* Resolves one stored recipient. If the mail was stored for one target of an alias, only that
+ * target gets it, unless the target's address now leads elsewhere. An address that was local is
+ * never relayed, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
 	const struct repository_mail *stored, const struct owners *owners, size_t index,
 	struct delivery_recipient *ret_recipient)
@@ -137,7 +144,8 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		.route = kept->route,
 		.has_null_sender = !stored->envelope.sender.len};
 	TRY(require_same_tenant(op, owners->recipients[index], kept->address));
-	/* Another server would send its reports to the sender's next owner. */
+	/* If the sender's address has changed hands, another server would send its reports to the
+	 * new owner. */
 	if (kept->is_relayed)
 		TRY(require_same_tenant(op, owners->sender, stored->envelope.sender));
 	if (is_refused_forward(stored, kept))
@@ -217,7 +225,8 @@ struct error *release_mail(
 	struct owners owners = {0};
 	TRY(find_owners(op, service->accounts, stored, &owners));
 	struct delivery_mail mail = mail_of(op, stored, &owners);
-	/* The sender's next owner must neither see the mail in its log nor sign it. */
+	/* If the sender's address has changed hands, the new owner must neither see the mail in its
+	 * log nor sign it. */
 	if (owners.sender.has_changed) {
 		mail.login = SLICE_NONE;
 		mail.flags &= (uint8_t)~QUEUE_MAY_SIGN;
@@ -299,7 +308,8 @@ struct error *reprocess_mail(struct op *op, const struct delivery_service *servi
 	return repository_delete(op, service->store, stored, 1);
 }
 
-/* A module of rspamd that forces the action, such as antivirus, adds a text after a colon. */
+/* If a module of rspamd, such as antivirus, has forced the quarantine, the reason has a further
+ * text after a colon. */
 bool release_is_for_spam(const struct repository_mail *stored)
 {
 	const struct slice reason = stored->envelope.reason;

@@ -40,7 +40,7 @@ struct submitting {
 	struct delivery_mail mail;
 	/* Holds the tracker's data, because delivery releases parts of the operation's arena. */
 	struct arena tracked;
-	bool is_counted; /* the result has been counted for health */
+	bool is_counted; /* deferrals_count() must not be called for this mail again */
 	bool has_queued;
 };
 
@@ -303,7 +303,8 @@ static void settle_unqueued(struct submitting *s, const struct intake_request *r
 	for (size_t i = 0; i < record->recipient_count; i++) {
 		if (record->recipients[i].target_count)
 			continue;
-		/* A cancellation could not stop a copy in a repository. */
+		/* This recipient's mail was not queued, so a cancellation could not stop it. It may
+		 * be in a repository, for example. */
 		record->undo = UNDO_FINAL;
 		settle(s, &record->recipients[i], result, intake_first_mention(request, i));
 	}
@@ -359,8 +360,8 @@ static struct error *take_in(struct submitting *s)
 		.signed_content = s->request->content};
 	const struct intake_result result = intake(s->op, s->service->delivery, &request);
 	struct error *err = judge(s, result.replies);
-	/* Without an error, a rule or a filter has decided, so a deferral may be policy and not a
-	 * fault. */
+	/* A reply without `err` was decided by a rule or a filter. Its deferral counts against the
+	 * server's health only if it has a `fault`. */
 	s->is_counted = !result.replies->err;
 	if (s->is_counted && (!err || result.replies->fault))
 		deferrals_count(s->op, err ? result.replies->fault : NULL);

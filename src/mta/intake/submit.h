@@ -37,7 +37,7 @@ struct submit_request {
 	/* The caller sets `sender` and each recipient's `given`, and for a tracked submission also
 	 * `identity`, `email` and `thread`. The rest is a result. */
 	struct submission_record record;
-	bool is_tracked; /* the record is stored */
+	bool is_tracked; /* store `record`, so that the user can follow the mail */
 
 	/* Results after an error. With any fault but SUBMIT_OTHER, nothing is sent. */
 	enum submit_fault fault;

@@ -121,7 +121,8 @@ static struct error *report_brakes(
 		if (!brake_holds(&brake) ||
 			!uuid_from_slice(slice_from(rows.rows[i].key, 1), &account.uuid))
 			continue;
-		/* A user who was removed in another data centre can send nothing more. */
+		/* A user who was removed in another data centre is not listed, because that user
+		 * can send nothing more. */
 		struct error *err = account_address(op, accounts, account, &login);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;

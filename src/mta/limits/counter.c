@@ -1,4 +1,5 @@
-/* Keeps this node's count of each login in memory and in a row, and adds the rows of other runs. */
+/* Keeps this process's count for each login in memory and in a row of its own. A total adds the
+ * rows of the other processes, here called runs: other nodes, and this node before a restart. */
 
 #include "mta/limits/counter.h"
 
@@ -24,7 +25,7 @@ METRIC_COUNTER(refusals, "sending_limit_refusals_total",
 #define RUNS_MAX 10000
 #define NAMED_MAX 5
 
-/* A login's limit and the counts of other runs, as read from the store. */
+/* A login's limit and the counts of other processes, as read from the store. */
 struct reading {
 	uint64_t limit, others[SENT_KIND_COUNT];
 	uint64_t at_ns, changes;

@@ -28,5 +28,5 @@ MUST_CHECK struct error *sending_limit_set(
 MUST_CHECK struct error *sending_limit_in_force(
 	struct op *op, struct accounts *accounts, struct limit_owner owner, uint64_t *ret_limit);
 
-/* Counts the limits set on this node, so that a cache can notice them. */
+/* Returns how often a limit was set on this node, so that a cache can notice a change. */
 uint64_t sending_limit_changes(void);

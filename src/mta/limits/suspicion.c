@@ -26,7 +26,8 @@
 #define UNKNOWN_SHARE 4
 #define UNKNOWN_BITS 4096
 #define FROM_NEW_NETWORKS_MIN 200
-/* Above FROM_NEW_NETWORKS_MIN, the networks are read again each time after this many recipients. */
+/* Once a login has sent to FROM_NEW_NETWORKS_MIN recipients, its networks are checked again after
+ * every RECHECK_AFTER further recipients. */
 #define RECHECK_AFTER 20
 #define NETWORKS_MAX 16
 #define HISTORY_ROWS_MAX 10000
@@ -136,7 +137,8 @@ static void record_network(struct arena *arena, struct account_id login, uint64_
 			row_encode_in(arena, &sending_network_row, &row));
 }
 
-/* Returns whether the networks must be checked. *ret_networks is then a copy of the tally's. */
+/* Returns whether the networks must be checked. *ret_networks is then a copy of the tally's
+ * networks. */
 static bool add_submission(struct arena *arena, struct account_id login, uint64_t hash,
 	size_t recipients, struct network ret_networks[static NETWORKS_MAX + 1])
 {
@@ -159,8 +161,8 @@ static bool add_submission(struct arena *arena, struct account_id login, uint64_
 	return true;
 }
 
-/* A network is known if the login has sent from it before yesterday, so that a thief's does not
- * become known at midnight. A login without such a history has no new networks. */
+/* A network is known if the login has sent from it before yesterday, so that a thief's network does
+ * not become known at midnight. A login without such a history has no new networks. */
 static struct error *check_networks(struct op *op, struct accounts *accounts,
 	struct account_id login, struct network networks[static NETWORKS_MAX + 1])
 {

@@ -40,7 +40,7 @@ void delivery_prepare(struct delivery_mail *mail, size_t copies)
 	uint64_t share_min = mail_settings.share_min_bytes;
 	uint64_t many = mail_settings.share_recipients;
 	bool was_stored = !uuid_is_nil(mail->stored_id);
-	/* Mail that the server makes is recognised by its name. */
+	/* A mail that the server makes is recognised by `name`, not by a Received id. */
 	mail->has_received_id =
 		was_stored || (!mail->name.len && content_has_received_id(mail->content));
 	if (mail->has_received_id)
@@ -50,8 +50,8 @@ void delivery_prepare(struct delivery_mail *mail, size_t copies)
 	mail->is_for_many = copies > 1 && many && copies >= many;
 }
 
-/* Is this address, whose domain is not local, for the machine itself? Strangers may write only to
- * the machine's postmaster, and bounce the mail of its system users. */
+/* Is this address, whose domain is not local, for the machine itself? A stranger may write only to
+ * the machine's postmaster, or send a bounce to one of its system users. */
 static bool is_for_machine(const struct delivery_service *service,
 	const struct delivery_recipient *recipient, bool may_relay)
 {
@@ -70,8 +70,8 @@ static bool is_for_machine(const struct delivery_service *service,
 		       (may_relay && slice_starts_with_nocase(address, SLICE("root@"))));
 }
 
-/* At most this many targets of one recipient are probed. The old server decides about further
- * targets when the mail is relayed. */
+/* The old server is asked about at most this many targets of one recipient. It accepts or refuses
+ * any further targets when the mail is relayed. */
 #define ABSENT_MAX 16
 
 static bool has_other_target(const struct delivery_recipient *recipient,
@@ -130,8 +130,8 @@ struct slice delivery_inbound_route(
 		       : SLICE_NONE;
 }
 
-/* Is the address itself an inner server's? `err` is from the directory. An address that is invalid
- * here may be valid there, such as a list's long bounce address. */
+/* Does the address itself belong to an inner server? `err` is the error of the directory lookup. An
+ * address that is invalid here may be valid there, such as a list's long bounce address. */
 static bool is_for_inner_server(struct op *op, const struct delivery_service *service,
 	const struct delivery_recipient *recipient, const struct error *err)
 {
@@ -228,8 +228,8 @@ static void log_delivered(struct op *op, const struct delivery_mail *mail,
 		FIELD_U64("repeated", result->was_done_before), FIELD_SLICE("login", mail->login));
 }
 
-/* Has the user deleted the copy that an earlier delivery stored under this key? A copy that the
- * queue has stored for this very mail does not count. */
+/* Has the user deleted the copy that an earlier delivery stored under the same idempotency key? A
+ * copy that was stored after this mail entered the queue does not count. */
 static struct error *find_deleted_copy(
 	struct op *op, const struct filing *filing, bool *ret_found, struct message_id *inout_copy)
 {
@@ -334,7 +334,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 }
 
 /* Releases the copy of the content after each recipient, even on failure, so that memory does not
- * grow with their number. */
+ * grow with the number of recipients. */
 struct error *deliver_to_account(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, const struct delivery_recipient *recipient,
 	struct slice once_key, struct delivery_result *ret_result)
@@ -345,7 +345,7 @@ struct error *deliver_to_account(struct op *op, const struct delivery_service *s
 		op, mark, put_into_mailbox(op, service, mail, recipient, once_key, ret_result));
 	/* The deadline is meant to catch a store that hangs, so successful deliveries do not count
 	 * against it. Otherwise every retry of a mail with many recipients would time out before
-	 * the last one. */
+	 * the last recipient. */
 	if (!err && op->deadline_ns)
 		op->deadline_ns += clock_monotonic_ns() - began_ns;
 	return err;

@@ -233,7 +233,8 @@ static struct error *commit_steps(struct work *w)
 {
 	struct mail_transaction *transaction = &w->transaction;
 	struct mail_step *steps = transaction->steps;
-	/* Most deliveries are one append, which needs no commit when it is repeated. */
+	/* Most deliveries are a single append. Unlike a transaction, mailbox_append() needs no
+	 * commit to recognise a retry. */
 	if (transaction->count == 1 && steps->kind == MAIL_APPEND) {
 		steps->append.guard = transaction->guard;
 		return mailbox_append(w->op, w->store, &steps->append, w->result);

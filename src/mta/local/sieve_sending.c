@@ -175,7 +175,7 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 		note_skipped(op, filing, "the sender has had a vacation reply");
 		return NULL;
 	}
-	/* The author of a rejection is the server. */
+	/* The author of a rejection is the server, so it needs no check. */
 	struct error *foreign =
 		action->kind == SIEVE_REJECT ? NULL : check_author(op, filing, action);
 	if (error_is_temporary(foreign))
@@ -283,7 +283,8 @@ static struct error *charge(struct op *op, const struct filing *filing,
 	return NULL;
 }
 
-/* A script must not multiply what a login of its own tenant has submitted. */
+/* Charges the tenant's daily limit if a login of the script's own tenant has submitted the mail. A
+ * script could otherwise multiply that mail beyond the limit. */
 static struct error *charge_tenant(struct op *op, const struct filing *filing,
 	const struct delivery_recipient *recipient, struct sieve_admission *admission,
 	const char **ret_obstacle)

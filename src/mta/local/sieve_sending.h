@@ -7,8 +7,9 @@
 #include "mta/local/outgoing.h"
 #include "format/sieve/sieve.h"
 
-/* Does a mailbox get the message? Only then may the outbox drop a redirect that a simultaneous
- * delivery has sent. Otherwise the caller remembers the redirects after the commit. */
+/* Does the script store the message in a mailbox? Only then may the outbox drop a redirect because
+ * a simultaneous delivery has already sent it. Otherwise the caller records the redirects as sent
+ * after the commit. */
 bool sieve_result_stores(const struct sieve_result *result);
 
 /* Appends a struct outgoing to `list` for each mail to send. ERR_DENIED: the message is rejected in

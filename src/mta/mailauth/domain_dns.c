@@ -37,8 +37,8 @@ static void add_mx(struct arena *arena, struct domain_dns *dns, struct slice hos
 		RECORD_MX, dns->domain, slice_printf(arena, "10 " SLICE_FMT ".", SLICE_ARG(host))};
 }
 
-/* Plans the MX records. A list of MX hosts that lacks this node, or has a wildcard, does not say
- * where mail should go. */
+/* Plans one MX record for each host in `mx_hosts`. If that list lacks this node or has a wildcard,
+ * it does not say where mail should go, and only this node is planned. */
 static void plan_mx(struct op *op, struct domain_dns *dns)
 {
 	struct slice rest = slice_from_cstr(dns->mx_hosts), item, hosts[MX_HOSTS_MAX];
@@ -391,8 +391,8 @@ static struct error *check_mx(struct checking *c)
 	return conclude_mx(c, "");
 }
 
-/* If the result shows a problem that concerns every client, this concludes the check and returns
- * false. */
+/* Evaluates the domain's SPF record for `client`. If the record is missing or cannot be evaluated,
+ * this concludes the check and returns false. */
 static bool evaluate_spf(
 	struct checking *c, const struct ip_address *client, enum auth_result *ret_result)
 {
@@ -526,7 +526,8 @@ static struct error *check_dmarc(struct checking *c)
 					   : "");
 }
 
-/* Leaves the status alone if all is well. */
+/* Checks that each address of the origin has a PTR record for its HELO name. The status changes
+ * only if there is a problem. */
 static struct error *check_origin_ptr(struct checking *c, const struct mail_origin *origin)
 {
 	struct addresses ours;
@@ -561,8 +562,8 @@ static struct error *check_ptr(struct checking *c)
 	return NULL;
 }
 
-/* Leaves the status alone if the host has no usable record. TLSA records are checked even without
- * DNSSEC, because they do harm as soon as the zone is signed. */
+/* Checks one host's TLSA records, and leaves the status alone if none is usable. The records are
+ * checked even without DNSSEC, because wrong ones do harm as soon as the zone is signed. */
 static struct error *check_host_tlsa(struct checking *c, struct slice host)
 {
 	struct arena *arena = &c->op->arena;
@@ -650,7 +651,8 @@ static struct dns_budget budget_of(struct resolver *resolver)
 		resolver, clock_monotonic_ns() + mailauth_config.dns_timeout_ms * NS_PER_MS);
 }
 
-/* A local resolver may answer from /etc/hosts, where Debian gives the machine this address. */
+/* Fails the check if this node's name resolves to 127.0.1.1. Debian gives the machine that address
+ * in /etc/hosts, from which a local resolver may answer. */
 static struct error *refuse_hosts_file(struct checking *c)
 {
 	struct addresses ours;
@@ -828,7 +830,8 @@ struct error *host_names_check(struct op *op, struct resolver *resolver, const s
 	for (size_t i = 0; i < count; i++)
 		ret_statuses[i] = RECORD_LOOKUP_FAILED;
 	check_host_name(op, &check, 0, budget_of(resolver));
-	/* The other names are compared with the first. */
+	/* The other names are compared with the first, so they are skipped if its lookup has
+	 * failed. */
 	return ret_statuses[0] == RECORD_LOOKUP_FAILED
 		       ? NULL
 		       : parallel_each(op, count - 1, check_further_name, &check);

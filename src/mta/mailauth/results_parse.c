@@ -106,7 +106,7 @@ static bool starts_with_name(struct op *op, struct slice value, struct slice ser
 		value = quoted;
 	while (value.len && !is_name_char(AT(value, 0)))
 		value = slice_from(value, 1);
-	/* The second test is for a server name with unusual characters. */
+	/* is_same_domain() covers other spellings of the server's name. */
 	struct slice after = slice_from(value, server_name.len);
 	return (slice_starts_with_nocase(value, server_name) &&
 		       (!after.len || !is_name_char(AT(after, 0)))) ||
@@ -124,7 +124,8 @@ static bool carries_name(struct op *op, struct slice value, struct slice server_
 	return does;
 }
 
-/* A field that hides several others is not examined further, which keeps the work linear. */
+/* Does this raw field hold an Authentication-Results field with our name? If it holds more than two
+ * such fields, it counts as forged without further parsing, which keeps the work linear. */
 static bool is_forged(struct op *op, struct slice raw, struct slice server_name)
 {
 	struct slice value;

@@ -128,7 +128,8 @@ static struct signature_result check_names(struct slice names, const struct spli
 	size_t from_names = list_count(names, ':', SLICE("from"));
 	if (!from_names)
 		return result_of(AUTH_PERMERROR, "the From field is not signed");
-	/* A client may show the From field that was put above the signed one (RFC 6376 8.15). */
+	/* Every From field must be signed, because a mail program may show one that was added above
+	 * the signed field (RFC 6376 8.15). */
 	for (size_t i = 0; i < message->field_count; i++)
 		from_fields += slice_equal_nocase(message->fields[i].name, SLICE("from"));
 	if (from_fields > from_names)

@@ -205,7 +205,7 @@ static struct slice macro_value(void *context, char letter)
 		return ip_address_text(arena, &e->request->client);
 	case 'r':
 		return e->request->receiver.len ? e->request->receiver : SLICE("unknown");
-	default: /* 't' */
+	default: /* the macro letter 't' */
 		buf_decimal(&text, clock_realtime_us() / US_PER_S);
 		return buf_as_slice(&text);
 	}

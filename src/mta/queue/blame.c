@@ -153,7 +153,8 @@ static void count_for_provider(struct op *op, const struct queue_recipient *one)
 	static struct mutex lock = MUTEX_INIT;
 	static struct refusals {
 		uint64_t provider, first_domain, count;
-		/* Several domains have refused, or a reply names a block list. */
+		/* The provider has refused mail for several domains, or its reply names a block
+		 * list. */
 		bool concerns_all_mail;
 	} all[PROVIDERS];
 	if (!one->peer.len)

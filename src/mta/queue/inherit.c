@@ -218,7 +218,8 @@ struct error *queue_inherit(struct op *op, struct queue *queue, bool *ret_has_mo
 		end_pass(queue, 0, CHECK_INTERVAL_NS);
 		return NULL;
 	}
-	/* The index has one partition for each shard and minute, so it is short. */
+	/* Listing the index's partitions is cheap, because there is only one for each shard and
+	 * minute. */
 	TRY(engine_partitions(queue->engine, op, &queue_slot_table, buf_as_slice(&pass->after),
 		SLOTS_PER_STEP, &partitions, &count));
 	for (size_t i = 0; i < count; i++) {

@@ -10,8 +10,8 @@
 #include "mta/queue/turns.h"
 #include "base/fair_share.h"
 
-/* No entry is further ahead than this, so readers know which slots to look at. Mail that must wait
- * longer is rescheduled. */
+/* No index entry is due further in the future than this, so readers know which slots to look at.
+ * Mail that must wait longer is rescheduled. */
 #define HORIZON_US (4 * 3600 * UINT64_C(1000000))
 #define SHARDS_MAX 1024
 /* Workers for local recipients, in addition to outbound.concurrency. */
@@ -35,7 +35,7 @@ struct entry {
 struct wake {
 	struct wake *next;
 	struct position from;
-	uint64_t begun_us; /* shard time */
+	uint64_t begun_us; /* when the command arrived, in shard time */
 	uint64_t stepped_ns;
 	bool has_begun;
 	bool is_for_local; /* the command skips groups for other servers */
@@ -49,22 +49,26 @@ struct lease {
 	uint64_t epoch;
 	bool is_lost;
 	bool is_drained;         /* the shard was adopted, and is now empty */
-	uint64_t valid_until_ns; /* boot time */
+	uint64_t valid_until_ns; /* the end of the lease, on the boot-time clock */
 	uint64_t renewed_ns;
-	uint64_t clock_us, clock_ns; /* shard time at one moment of boot time */
-	struct position cursor;      /* earlier entries were loaded */
-	uint64_t scanned_to_us;      /* a scan may have missed entries that are due by this time */
+	uint64_t clock_us, clock_ns; /* shard time was clock_us when boot time was clock_ns */
+	struct position cursor;      /* the scanner has loaded all entries before this */
+	/* The due time up to which the scanner has begun to read. The scanner may miss a new entry
+	 * that is due by this time. */
+	uint64_t scanned_to_us;
 	uint32_t low, stored_low, dropped;
-	uint32_t checked_slot;    /* the slot of the last check for being drained */
-	uint64_t empty_before_us; /* how far an unfinished check has come */
-	struct hash_map jobs;     /* by mail and group */
+	uint32_t checked_slot; /* the slot in which check_drained() last finished */
+	/* An unfinished check_drained() has found no entry before this time. */
+	uint64_t empty_before_us;
+	struct hash_map jobs; /* by mail and group */
 	struct wake *wakes;
-	struct buf taken_commands; /* kept in the shard's row until they have run */
+	/* The commands being run; they stay in the shard's row until then. */
+	struct buf taken_commands;
 
 	/* The following members belong to cut.c. */
 	uint64_t flushed_view;   /* the `view` at the last flush of the local groups */
 	struct hash_map exposed; /* struct exposure, by mail and group */
-	uint64_t waiting_count, exposed_count; /* recipients */
+	uint64_t waiting_count, exposed_count; /* numbers of recipients */
 };
 
 enum job_place { JOB_WAITING, JOB_ACTIVE, JOB_PAUSED };
@@ -89,20 +93,20 @@ struct queue_job {
 	bool is_fresh;
 	bool is_forced;    /* attempt the group even if it is not due */
 	bool runs_again;   /* a command arrived while the job was active */
-	bool is_discarded; /* the mail was never acknowledged */
+	bool is_discarded; /* queue_add() has failed, so the job only deletes the mail */
 	struct uuid discarded_content;
 	uint32_t discarded_groups;
 };
 
-/* The last seen count of renewals of another node's shard, and when it was first seen. */
+/* The renewal count of another node's shard, and when this node first saw that count. */
 struct sighting {
 	uint64_t renewals;
 	uint64_t since_ns;
 };
 
-/* The progress of a takeover. Only queue_inherit() uses it. */
+/* The progress of taking over a lost data centre's queue. Only queue_inherit() uses it. */
 struct inheritance {
-	uint64_t orders;      /* the digest of the orders for which the pass is made */
+	uint64_t orders;      /* a digest of the data centre orders that this pass acts on */
 	uint64_t next_ns;     /* when the next pass begins */
 	struct buf after;     /* the last partition of the index that this pass has finished */
 	size_t left;          /* groups that this pass has postponed */
@@ -129,17 +133,17 @@ struct queue {
 	struct condition has_work, has_changed;
 	bool is_stopping;
 	struct lease *leases;
-	struct lease *own;            /* new mail goes here; NULL: none */
-	struct hash_map destinations; /* also has the MX hosts */
+	struct lease *own;            /* the lease whose shard takes new mail; NULL: none */
+	struct hash_map destinations; /* struct destination by name, including the MX hosts */
 	struct destination *overflow;
 	struct due_queue ready, throttled; /* of destinations */
 	struct worker_pool remote, local;
 	size_t job_count;
 	uint64_t turns;
 	uint64_t swept_ns;
-	struct hash_map overdue; /* by mail and group */
+	struct hash_map overdue; /* the groups that health reports as overdue, by mail and group */
 	struct hash_map set_aside;
-	struct hash_map delayed; /* like `overdue`, but by the fault of a remote domain */
+	struct hash_map delayed; /* like `overdue`, for groups that a remote domain delays */
 
 	uint64_t sites_state; /* which data centres answer, and their orders */
 	uint64_t view;        /* counts the changes of `sites_state`; 0 with one data centre */
@@ -248,7 +252,7 @@ MUST_CHECK struct error *item_content(struct op *op, struct queue *queue,
  * owner. */
 void item_fence(struct queue_item *item, uint64_t epoch);
 
-/* Each call uses the next version. */
+/* Adds a write of the group's row to `out`. Each call uses the next version. */
 void item_put_group(struct mutations *out, struct queue_item *item);
 
 /* Marks the group as finished, with a version that no write of its shard's owner reaches. */
@@ -258,11 +262,11 @@ void item_put_group_delete(struct mutations *out, const struct queue_item *item)
 
 bool item_has_pending(const struct queue_item *item);
 bool item_owes_report(const struct queue_item *item);
-/* does the item have any of these debts? */
+/* Does any recipient have one of these debts, a set of enum queue_pending_work? */
 bool item_owes(const struct queue_item *item, unsigned debts);
 /* An item is finished when no recipient is pending, and no report or debt is outstanding. */
 bool item_is_finished(const struct queue_item *item);
-/* Adds the debts for a recipient whose state has just changed. */
+/* Adds the debts (enum queue_pending_work) for a recipient whose state has just changed. */
 void recipient_add_debts(const struct queue *queue, struct queue_recipient *recipient);
 /* Does the group need more than this queue's local-only carrier can do? */
 bool item_needs_sending(const struct queue *queue, const struct queue_item *item);

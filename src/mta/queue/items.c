@@ -109,7 +109,8 @@ struct error *item_read(struct op *op, struct engine *engine, struct uuid id, ui
 	return NULL;
 }
 
-/* With a damaged envelope, the groups end where no row is found. */
+/* A damaged envelope gives no count. The result then includes one more group after each group that
+ * exists, so that the caller reads on until a row is missing. */
 uint32_t item_count_groups(const struct queue_item *item, enum item_presence presence)
 {
 	return item->envelope.group_count ? item->envelope.group_count

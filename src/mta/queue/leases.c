@@ -87,8 +87,8 @@ struct error *shards_read(
 	return NULL;
 }
 
-/* Advances the stored shard time by the time since the row was last written. The gap is capped,
- * because all entries are due after the cap. */
+/* Advances the stored shard time by the time since the row was last written. The gap is capped at
+ * the horizon, because by then every entry is due. */
 uint64_t shard_clock_us(const struct queue_shard *state)
 {
 	uint64_t now_us = clock_realtime_us();
@@ -254,7 +254,8 @@ struct wake *lease_add_wake(struct lease *lease, struct slice command)
 	return *end;
 }
 
-/* Receiving a command twice does no harm. The caller holds queue->lock. */
+/* Queues the commands from the shard's row for the scanner. Taking a command twice does no harm.
+ * The caller holds queue->lock. */
 static void take_commands(struct lease *lease, struct slice commands)
 {
 	for (struct reader reader = reader_of(commands); reader.rest.len && !reader.failed;)
@@ -271,7 +272,7 @@ static struct slice drop_finished(const struct lease *lease, struct slice comman
 							       : commands;
 }
 
-/* Returns false if there is nothing to write yet. */
+/* Builds the shard's next row. Returns false if there is nothing to write yet. */
 static bool plan_renewal(struct queue *queue, struct lease *lease, const struct shard_row *row,
 	bool releases, struct queue_shard *ret_next)
 {
@@ -353,7 +354,8 @@ static bool has_own(struct queue *queue)
 	return queue->own != NULL;
 }
 
-/* A released shard is left alone for a lease, so that a node that restarts finds it free. */
+/* A released shard is left alone for the duration of a lease, so that a node that restarts finds it
+ * free. */
 static bool should_acquire(struct queue *queue, uint32_t shard, const struct queue_shard *state,
 	uint64_t read_begun_ns)
 {

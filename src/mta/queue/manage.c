@@ -25,12 +25,13 @@ struct walk {
 	struct op *op;
 	struct queue *queue;
 	const struct queue_filter *filter;
-	/* The item is valid during the call, unless `keeps_items` is set. */
+	/* The item is valid only during the call, unless `keeps_items` is set. */
 	struct error *(*visit)(struct walk *walk, struct queue_item *item);
 	bool keeps_items;
-	size_t room; /* visits that are left */
+	size_t room; /* the number of groups that may still be visited */
 	uint64_t until_ns;
-	struct hash_map visited; /* a group that is rescheduled during the walk appears twice */
+	/* Keeps a group that is rescheduled during the walk from being visited twice. */
+	struct hash_map visited;
 	struct buf items;
 
 	enum queue_action action;
@@ -67,16 +68,17 @@ static bool is_selected(const struct queue_filter *filter, const struct queue_it
 	return has_some && filter_matches(filter, item);
 }
 
-/* The entries of a page from the one being visited on, and the due time at which the page ends. */
+/* The rest of a page of index entries, starting with the entry being visited, and the due time at
+ * which the page ends. */
 struct page_rest {
 	const struct entry *entries;
 	size_t count;
 	uint64_t end_us;
 };
 
-/* A group's earlier entries stay in the index, and only its current entry counts. If the current
- * entry belongs in the page but was written after the page was read, the last entry before it
- * represents the group. */
+/* Does the first entry of `rest` represent its group, which is due at `due_us`? A group's earlier
+ * entries stay in the index, and normally only its current entry counts. If the current entry
+ * belongs in the page but was written after the page was read, the last entry before it counts. */
 static bool stands_for_group(const struct page_rest *rest, uint64_t due_us)
 {
 	struct position at = rest->entries[0].at;
@@ -205,12 +207,13 @@ static struct error *skip_empty_slots(
 	return NULL;
 }
 
-/* Stops early with *at on the first entry that was not visited. */
+/* Visits the shard's groups from *at to `end_us`. If the page ends first, *at is the first entry
+ * that was not visited. */
 static struct error *walk_shard(struct walk *walk, uint32_t shard, const struct queue_shard *state,
 	uint64_t end_us, struct position *at)
 {
-	/* Earlier slots are read in order, because one may be dropped after its groups have moved
-	 * on. */
+	/* Only slots after this time may be skipped in parallel. Earlier slots are read in order,
+	 * because one may be dropped after its groups have moved on. */
 	uint64_t future_us = shard_clock_us(state) + 2 * QUEUE_SLOT_US;
 	while (at->due_us <= end_us && !is_page_over(walk)) {
 		AUTO_OP(page, "queue page");
@@ -424,8 +427,9 @@ static size_t plan_control(
 	return applied;
 }
 
-/* If two nodes change one control row at once, the order that sends less wins, as if it had come
- * last. The versions differ, so the shard's owner notices it. */
+/* Returns how much the action raises a control row's version. If two nodes change one row at once,
+ * the order that sends less gets the higher version and wins, as if it had come last. The versions
+ * differ, so the shard's owner notices the winning order. */
 static uint64_t version_step(const struct walk *walk)
 {
 	static const uint8_t steps[] = {
@@ -558,7 +562,8 @@ struct error *queue_change(struct op *op, struct queue *queue, enum queue_action
 		return op_fail(op, ERR_INVALID,
 			"this node cannot return mail, because outbound.enabled is off; switch it "
 			"on, or use queue delete");
-	/* A shard's owner of an older release would take such a pattern for a domain. */
+	/* If a shard's owner runs an older release, it would take a pattern for part of an address
+	 * to be a domain. */
 	if (!features_allow(FEATURE_LEVEL_9) &&
 		(address_filter_is_partial(filter->sender) ||
 			address_filter_is_partial(filter->recipient) ||

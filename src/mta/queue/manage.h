@@ -129,8 +129,8 @@ struct queue_history {
 	size_t step_count;
 };
 
-/* The name under which mail with this Message-ID is found. Mail from before the store was encrypted
- * has the name that is not keyed (base/keyed_hash.h). */
+/* Returns the id under which queue_history() finds mail with this Message-ID. The id is a hash. For
+ * mail from before the store was encrypted, the hash is not keyed (base/keyed_hash.h). */
 struct uuid queue_name_of_message_id(struct slice message_id, bool is_keyed);
 
 /* `name` is a queue id, the id of an SMTP reply, or comes from queue_name_of_message_id. */
@@ -138,5 +138,5 @@ MUST_CHECK struct error *queue_history(
 	struct op *op, struct queue *queue, struct uuid name, struct queue_history *ret_history);
 
 const char *queue_state_name(const struct queue_recipient *recipient);
-/* NULL for DOUBT_NONE. */
+/* Returns the explanation of a doubt, or NULL for DOUBT_NONE. */
 const char *queue_doubt_text(enum queue_doubt doubt);

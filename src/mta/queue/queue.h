@@ -125,7 +125,8 @@ struct queue_carrier {
 	 * `name` is the group's route. */
 	struct queue_route (*route)(struct op *op, void *context, struct slice sender,
 		struct slice recipient, struct slice name);
-	/* Sets the state and the last reply of each pending recipient, and DOUBT_LOST_REPLY. */
+	/* Makes the attempt, and sets the state and the last reply of each pending recipient. It
+	 * sets DOUBT_LOST_REPLY where the mail may have arrived without a reply. */
 	void (*send)(struct op *op, void *context, struct queue_attempt *attempt);
 	/* Does the sender want to know the recipient's state? Pending means delayed. */
 	bool (*wants_report)(
@@ -138,15 +139,17 @@ struct queue_carrier {
 	/* The carrier delivers only to local mailboxes and cannot report, so no mail may fail or
 	 * expire. */
 	bool is_local_only;
-	/* The following are called only for mail whose envelope names a submission. */
+	/* `check_cancelled` and `track` are called only for mail whose envelope names a
+	 * submission. */
 	/* Has the user cancelled this delayed mail? If not, and `is_due` is set, the mail can no
 	 * longer be cancelled. */
 	struct error *(*check_cancelled)(struct op *op, void *context,
 		const struct queue_item *item, bool is_due, bool *ret_is_cancelled);
-	/* Durably passes on the recipients' states. It may be repeated. */
+	/* Durably copies the recipients' states to the submission's record. The call may be
+	 * repeated. */
 	struct error *(*track)(struct op *op, void *context, const struct queue_item *item);
-	/* Returns the debts for the recipient's new state, as a set of enum queue_pending_work. If
-	 * it is NULL, there are never any debts. */
+	/* Returns the debts for the recipient's new state: the work that must follow it, as a set
+	 * of enum queue_pending_work. If this callback is NULL, there are never any debts. */
 	unsigned (*debts_for)(void *context, const struct queue_recipient *recipient);
 	/* Durably settles this debt for the recipients that have it. The call is repeated after an
 	 * error or a crash. PENDING_RULES comes before the report, and may clear `owes_report`.
@@ -185,8 +188,10 @@ struct queue_target {
 
 struct queue_request {
 	struct uuid id;
-	struct queue_envelope envelope; /* set up to `release_us`; `accepted_us` 0: now */
-	struct queue_control control;   /* applies to every group */
+	/* The caller sets the envelope's members up to `release_us`. An `accepted_us` of 0 means
+	 * now. */
+	struct queue_envelope envelope;
+	struct queue_control control; /* applies to every group */
 	struct slice content;
 	struct queue_target *targets; /* reordered by the call */
 	size_t target_count;

@@ -1,4 +1,5 @@
-/* Rebuilds the queue's index for restored mail, and releases a copy's mail after its take-over. */
+/* Rebuilds the queue's index for restored mail. It also releases the mail that a copy of the store
+ * has inherited, once that copy has taken over from the original. */
 
 #include "mta/queue/restore.h"
 

@@ -14,7 +14,7 @@ struct queue_item;
 /* Returns the enum queue_restored that a restore gives the group. */
 uint8_t queue_restored_mark(const struct queue_item *item);
 
-/* If a known copy has taken over, this releases the mail that it had inherited. Otherwise it does
- * nothing. */
+/* If the store is a known copy that has taken over from its original, this releases the queued mail
+ * that came with the copy. Otherwise it does nothing. */
 struct queue;
 MUST_CHECK struct error *queue_release_inherited(struct op *op, struct queue *queue);

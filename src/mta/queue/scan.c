@@ -193,8 +193,9 @@ static struct error *drop_slot(
 	return NULL;
 }
 
-/* Nothing adds entries to an adopted shard that has no jobs, and only this thread makes its jobs.
- * If the shard becomes the node's own meanwhile, it stays so and is never released as drained. */
+/* Checks whether an adopted shard is empty. Nothing adds entries to an adopted shard that has no
+ * jobs, and only this thread makes its jobs. If the shard becomes the node's own meanwhile, it
+ * stays so and is never released as drained. */
 static struct error *check_drained(
 	struct op *op, struct queue *queue, struct lease *lease, unsigned *inout_reads_left)
 {

@@ -35,8 +35,9 @@ METRIC_GAUGE(active_jobs, "queue_active", "Delivery attempts in progress");
 #define BLOCK_LASTS_NS (3600 * NS_PER_S)
 
 struct destination {
-	struct due_entry turn;   /* must be first, for casts */
-	struct due_queue *among; /* the queue's `ready` or `throttled`; NULL: neither */
+	struct due_entry turn; /* must be first, for casts */
+	/* The list that has this destination: `ready`, `throttled` or NULL. */
+	struct due_queue *among;
 	struct turns waiting;
 	size_t users;
 	struct fair_share active;
@@ -217,7 +218,7 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 void job_free(struct queue *queue, struct queue_job *job)
 {
 	struct group_key key;
-	INVARIANT(job->place == JOB_ACTIVE); /* invariant 8 of README.md */
+	INVARIANT(job->place == JOB_ACTIVE); /* see invariant 8 in this folder's README.md */
 	hash_map_remove(&job->lease->jobs, group_key(&key, job->mail, job->group));
 	job->destination->users--;
 	job->destination->used_ns = clock_monotonic_ns();
@@ -250,7 +251,7 @@ static size_t room_for(const struct queue *queue, const struct queue_job *job)
 void schedule_admit(struct queue *queue, struct queue_job *job)
 {
 	const struct destination *destination = job->destination;
-	INVARIANT(job->place != JOB_WAITING); /* invariant 8 of README.md */
+	INVARIANT(job->place != JOB_WAITING); /* see invariant 8 in this folder's README.md */
 	const size_t room = room_for(queue, job);
 	bool overflows = turns_are_full_for(&destination->waiting, job->waiter.flow, room) &&
 			 !is_down(destination);
@@ -401,7 +402,7 @@ static struct queue_job *take_ready(struct queue *queue)
 	if (!job)
 		return NULL;
 	struct destination *wait_queue = job->wait_queue;
-	INVARIANT(job->place == JOB_WAITING); /* invariant 8 of README.md */
+	INVARIANT(job->place == JOB_WAITING); /* see invariant 8 in this folder's README.md */
 	turns_remove(&wait_queue->waiting, &job->waiter, true);
 	due_queue_remove(&queue->ready, &wait_queue->turn);
 	wait_queue->among = NULL;
@@ -501,7 +502,8 @@ static bool was_refused_lately(const struct destination *destination)
 	       clock_monotonic_ns() < destination->refused_ns + BLOCK_LASTS_NS;
 }
 
-/* blame.c judges relays and the default route, by the share of all mail that fails. */
+/* Only named routes without a relay are checked here. blame.c judges relays and the default route,
+ * by the share of all mail that fails. */
 const char *schedule_find_blocks(struct arena *arena, const struct queue *queue)
 {
 	struct hash_cursor cursor = {0};

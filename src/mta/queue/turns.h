@@ -43,5 +43,6 @@ void turns_finish(struct turns *turns, const struct waiter *waiter);
 struct waiter *turns_next(const struct turns *turns, uint64_t except,
 	const struct fair_share *active, uint64_t capacity);
 
-/* Does the wait queue have `room` jobs, of which this flow has at least an equal part? */
+/* Is the wait queue full for this flow? It is if it has at least `room` jobs, and the flow has at
+ * least its equal share of `room`. */
 bool turns_are_full_for(const struct turns *turns, uint64_t flow, size_t room);

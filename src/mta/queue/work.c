@@ -116,8 +116,8 @@ static struct error *delete_mail(struct work *w, struct uuid content_id, uint32_
 	return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);
 }
 
-/* Passes on the states of the mail's other groups. Their jobs may not have done so yet, and cannot
- * once the mail is deleted. */
+/* Copies the states of the mail's other groups to the submission's record. Their jobs may not have
+ * done so yet, and cannot once the mail is deleted. */
 static struct error *track_others(struct work *w)
 {
 	const struct queue_carrier *carrier = &w->queue->carrier;
@@ -253,7 +253,8 @@ static void send_unheld(struct work *w, struct queue_attempt *attempt)
 		item->recipients[origins[i]] = part.recipients[i];
 }
 
-/* Local mail counts as incoming, so servers that hang cannot take its memory. */
+/* Local mail takes its memory from the incoming pool, which remote servers that hang cannot
+ * exhaust. */
 static bool reserve_memory(struct work *w)
 {
 	enum memory_pool pool = queue_item_is_local(&w->item) ? MEMORY_INCOMING : MEMORY_OUTGOING;
@@ -310,7 +311,8 @@ static void attempt(struct work *w)
 			item->recipients[i].state == w->before[i].state && !item->group.is_sending;
 	if (w->awaits_host)
 		return;
-	/* Attempts that only wait for a home do not lengthen the later retry delays. */
+	/* Attempts that only wait for an unreachable home do not lengthen the later retry
+	 * delays. */
 	if (item_waits_for_home(item))
 		item->group.attempts = 1;
 	if (item->group.is_sending && !owns_shard(w))
@@ -341,7 +343,8 @@ static uint64_t backoff_ms(struct work *w)
 		return 0;
 	if (w->excuse && !w->is_down)
 		return delay_ms / 5 + random_below(delay_ms - delay_ms / 5);
-	/* The end of a cut flushes the group. Nothing announces the end of a takeover. */
+	/* The end of a cut flushes the group. Nothing announces the end of an account's takeover by
+	 * another home, so without a cut the retry comes sooner. */
 	if (item_waits_for_home(item)) {
 		if (!sites_are_cut(w->queue->engine->sites))
 			delay_ms = MIN_OF(delay_ms, TAKEOVER_RETRY_MS);
@@ -715,8 +718,8 @@ static struct error *keep_damaged(struct work *w)
 	return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);
 }
 
-/* A failure to pass on the states must not delay the next attempt. They are passed on again after
- * that attempt. */
+/* Copies the recipients' states to the submission's record. A failure must not delay the next
+ * attempt, and the states are copied again after that attempt. */
 static struct error *track(struct work *w)
 {
 	const struct queue_carrier *carrier = &w->queue->carrier;
@@ -736,8 +739,8 @@ static struct error *do_job(struct work *w)
 	bool is_deleted = false;
 	if (!owns_shard(w))
 		return op_fail(w->op, ERR_CANCELLED, "the queue shard's lease has ended");
-	/* Discarding requires the lease, because a successor may have adopted the mail, and others
-	 * may rely on that. */
+	/* Discarding requires the lease, because a successor may have adopted the mail, and other
+	 * nodes may rely on its being queued. */
 	if (job->is_discarded)
 		return delete_mail(w, job->discarded_content, job->discarded_groups);
 	TRY(item_read(w->op, w->queue->engine, job->mail, job->group, true, item, &presence));

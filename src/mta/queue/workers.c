@@ -29,8 +29,8 @@ HEALTH_SIGNAL(work_health, HEALTH_QUEUE, 10, "queued mail cannot be processed; c
 #define RELEASE_DEADLINE_NS (2 * NS_PER_S)
 #define IDLE_WAIT_NS (60 * NS_PER_S)
 #define WARNING_INTERVAL_NS (10 * NS_PER_S)
-/* A shortage of tasks leaves at least this many workers, so that one slow receiver does not hold up
- * all mail. */
+/* When the system refuses further threads or processes (tasks), at least this many workers remain,
+ * so that one slow receiver does not hold up all mail. */
 #define WORKERS_MIN ((size_t)2)
 /* After a shortage of tasks, one more worker is allowed at this interval. */
 #define REGAIN_NS (30 * NS_PER_S)
@@ -54,7 +54,7 @@ struct queue_workers {
 	size_t count, idle, limit;
 	size_t halved_to; /* the limit after the shortage of tasks at halved_ns */
 	uint64_t halved_ns;
-	uint64_t shortage_ns; /* the last shortage that was seen */
+	uint64_t shortage_ns; /* the time of the last shortage of tasks that was seen */
 	uint64_t warned_ns;
 };
 
@@ -123,9 +123,10 @@ static void *inherit(void *argument)
 
 static void *work(void *argument);
 
-/* The caller holds the lock. An attempt needs a child process besides its thread, so workers that
- * had taken all tasks could never send. A shortage of tasks therefore halves the number of workers,
- * and halves it again if the shortage persists. */
+/* Returns how many workers may run. The caller holds the lock. An attempt needs a child process
+ * besides its thread, so workers that had used up the system's limit on tasks (threads and
+ * processes) could never send. A shortage of tasks therefore halves the number of workers, and
+ * halves it again if the shortage persists. */
 static size_t allowed_workers(struct queue_workers *workers)
 {
 	const uint64_t shortage_ns = shortage_of_tasks_ns();

@@ -21,7 +21,8 @@ const struct setting repository_settings[] = {
 };
 /* clang-format on */
 
-/* The version is far below that of any delete, so this cannot bring a mail back. */
+/* The new row's version is far below that of any delete, so this write cannot bring a deleted mail
+ * back. */
 struct error *repository_save_recipients(
 	struct op *op, struct mail_store *store, const struct repository_mail *mail)
 {
@@ -58,7 +59,9 @@ struct error *repository_delete(
 struct expiry {
 	struct mail_store *store;
 	struct engine *engine;
-	enum read_level level; /* a day is dropped only if no data centre has mail in it */
+	/* The consistency level of the check that a day is empty. A day is dropped only if no data
+	 * centre has mail in it. */
+	enum read_level level;
 	bool (*goes_on)(void *context);
 	void *context;
 	uint64_t count;
@@ -97,8 +100,8 @@ static struct error *empty_bucket(
 	}
 }
 
-/* The row of a day stays for another day, because a node whose clock is behind may still add mail.
- */
+/* Deletes the mail of one day once it has expired. The day's own row stays for one more day,
+ * because a node whose clock is behind may still add mail. */
 static struct error *expire_bucket(
 	struct op *op, struct expiry *e, const struct repository_bucket *bucket)
 {

@@ -230,7 +230,7 @@ static bool is_result(
 static struct error *is_no_local_domain(
 	struct op *op, void *context, struct slice domain, bool *ret_is_local)
 {
-	*ret_is_local = false; /* this affects only the verdict, which rules do not use */
+	*ret_is_local = false; /* local domains affect only the verdict, which rules do not use */
 	return NULL;
 }
 

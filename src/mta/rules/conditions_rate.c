@@ -88,8 +88,8 @@ static struct slice subject_of(struct rule_run *run, enum rate_subject per)
 	return SLICE("server");
 }
 
-/* The message and its bytes count once for each subject, and every recipient that gets here counts.
- */
+/* The message and its bytes are charged once to each subject of the limit, such as a client or a
+ * login. The count of recipients rises with every recipient that the condition is tested for. */
 static struct error *test_rate(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {

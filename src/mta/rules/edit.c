@@ -29,7 +29,8 @@ int edits_compare(const struct edits *a, const struct edits *b)
 		const struct edit *left = &a->items[i], *right = &b->items[i];
 		int order = (int)left->kind - (int)right->kind;
 		order = order ? order : slice_compare(left->name, right->name);
-		/* Recipients share the copy of a replaced part, which may be large. */
+		/* Recipients share the copy of a replaced part, which may be large, so identical
+		 * slices are not compared byte by byte. */
 		if (!order &&
 			(left->text.ptr != right->text.ptr || left->text.len != right->text.len))
 			order = slice_compare(left->text, right->text);

@@ -52,7 +52,7 @@ bool part_is_protected(const struct mime_part *part);
 /* edit.c. A folded and encoded field, without its last line break. */
 struct buf field_of(struct arena *arena, struct slice name, struct slice value);
 
-/* edit_sign.c */
+/* edit_sign.c. Signs the message with S/MIME. */
 MUST_CHECK struct error *message_sign(
 	struct op *op, struct slice content, const struct edit *edit, struct slice *ret_content);
 

@@ -92,7 +92,7 @@ static bool is_name_parameter(struct slice name)
 }
 
 /* Tests the field as lenient programs parse it: a parameter need not follow a semicolon, and its
- * value may end at any of three points. */
+ * value may end at a semicolon, at a closing quote or at the end of the field. */
 static struct error *test_loosely(struct search *s, struct slice field)
 {
 	for (size_t at = 0; at < field.len && !s->found.len; at++) {

@@ -216,8 +216,8 @@ struct error *rule_list_read(struct op *op, struct rule_lists *lists, enum list_
 
 struct list_change {
 	struct slice partition;
-	struct slice key;   /* empty: remove a page of entries */
-	struct slice value; /* empty: remove */
+	struct slice key;   /* the entry's key; empty: remove a page of entries */
+	struct slice value; /* the entry's new value; empty: remove the entry */
 	uint32_t max;
 	struct rule_list_head head;
 };

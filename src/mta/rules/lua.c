@@ -216,7 +216,7 @@ static struct error *parse_result(struct rule_run *run, json_t *result, struct r
 		.environment = &run->rules->environment,
 		.set = &set,
 		.rule = rule};
-	/* A Lua table has no order. */
+	/* A Lua table has no order, so it cannot hold several actions. */
 	if (json_object_size(result) > 1)
 		return op_fail(op, ERR_INVALID, "several actions must be a list of tables");
 	if (!yaml_document_initialize(&document, NULL, NULL, NULL, 1, 1))

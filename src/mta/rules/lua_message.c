@@ -6,7 +6,7 @@
 #include "mta/rules/edit_parts.h"
 
 #define REPLACEMENTS_MAX 1000 /* in one call */
-/* All different replacements of a mail may exceed its size by this much. */
+/* The distinct replacement texts for one mail may together exceed the mail's size by this much. */
 #define GROWTH_MAX MIB(16)
 #define TEXT_OVERHEAD KIB(1)
 

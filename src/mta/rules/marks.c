@@ -107,7 +107,7 @@ static struct error *apply_flags(
 
 /* ---- The priority ---- */
 
-/* The result has PRIORITY_MAX added. */
+/* Parses a priority. *ret_level is the priority plus PRIORITY_MAX, so it is never negative. */
 static struct error *parse_level(
 	struct rule_parser *p, const yaml_node_t *node, uint64_t *ret_level)
 {

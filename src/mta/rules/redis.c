@@ -38,8 +38,8 @@ static const char script[] =
 	"return 3";
 
 struct redis_target {
-	const char *host; /* or the path of a socket */
-	int port;         /* 0: a socket */
+	const char *host; /* a host, or the path of a Unix socket */
+	int port;         /* 0 for a Unix socket */
 };
 
 struct redis {
@@ -257,7 +257,7 @@ static struct error *maintain(struct op *op, void *context, uint64_t *ret_pause_
 		give_back(op, redis, connection, err);
 	}
 	*ret_pause_ns = PROBE_INTERVAL_NS;
-	/* give_back() has reported a failure, as it does for requests. */
+	/* give_back() has already reported any failure, as it does for requests. */
 	return NULL;
 }
 

@@ -12,8 +12,9 @@
 #include "mta/rules/patterns.h"
 #include "mta/rules/rules.h"
 
-/* Sets of stages. The ranges end before the result stage, where the mail can no longer be changed.
- * That stage has the conditions of the send stage, and only the actions that name it. */
+/* Sets of stages, as bits. The ranges end before the result stage, where the mail can no longer be
+ * changed. The result stage allows the conditions of the send stage, and only the actions that have
+ * AT_RESULT. */
 #define AT_STAGE(stage) (1U << (stage))
 #define AT_ALL (AT_STAGE(STAGE_RESULT) - 1)
 #define AT_FROM(stage) (AT_ALL & ~(AT_STAGE(stage) - 1))
@@ -51,7 +52,7 @@ struct condition_kind {
 
 struct rule_condition {
 	const struct condition_kind *kind;
-	size_t index;  /* in the file */
+	size_t index;  /* the condition's number in the rules file */
 	bool expected; /* false for "tls: no" and for "not" */
 	/* The argument, in the members that the kind needs. */
 	struct rule_condition *children;
@@ -160,8 +161,8 @@ struct rules {
 	struct rule_environment environment;
 	struct rule_lists *lists;
 	struct limiter *limiter;
-	atomic_uint stages, waiting_stages; /* of `set` */
-	atomic_bool applies_drop_lists;     /* of `set` */
+	atomic_uint stages, waiting_stages; /* copied from `set`, to be read without the lock */
+	atomic_bool applies_drop_lists;     /* copied from `set` too */
 	struct mutex lock;
 	struct rule_set *set;
 };
@@ -178,8 +179,8 @@ struct rule_parser {
 	const struct rule_environment *environment;
 	struct rule_set *set;
 	struct rule *rule;
-	struct slice key;   /* of the condition or action being parsed */
-	size_t rate_count;  /* of the rule's rate conditions so far */
+	struct slice key;   /* the name of the condition or action being parsed */
+	size_t rate_count;  /* the number of the rule's rate conditions so far */
 	size_t depth, cost; /* limited, because YAML aliases can make a small file endless */
 };
 
@@ -293,8 +294,8 @@ struct rule_run {
 	struct message_view view, our_fields;
 	uint64_t steps; /* the budget for matching */
 	const struct auth_results *auth;
-	struct signing_memo *signings;  /* smime.c */
-	struct kept_text *replacements; /* lua_message.c */
+	struct signing_memo *signings;  /* the keys that smime.c has chosen for this run */
+	struct kept_text *replacements; /* the replacement texts that lua_message.c keeps */
 	struct condition_memo **memos;  /* by condition index */
 	struct buf charges;             /* struct rate_charge: what was counted */
 

@@ -138,15 +138,16 @@ enum rule_verdict {
 	VERDICT_DEFER,
 	VERDICT_BOUNCE,
 	VERDICT_DISCARD,
-	VERDICT_STORE, /* as `stored` says, instead of delivery */
+	VERDICT_STORE, /* store the mail in the repository `stored`, and do not deliver it */
 	VERDICT_REDIRECT,
 };
 
 struct rule_firing {
 	enum rule_stage stage;
 	const char *rule;
-	const char *actions; /* "add_header, junk"; NULL: the rule could not be evaluated */
-	struct slice match;  /* what matched, such as a file name; printable ASCII */
+	/* Their names, as in "add_header, junk"; NULL: the rule could not be evaluated. */
+	const char *actions;
+	struct slice match; /* what matched, such as a file name; printable ASCII */
 	struct rule_firing *next;
 };
 
@@ -185,8 +186,8 @@ struct rule_decision {
 	struct slice drop_list_owner;
 	struct slice reply; /* reject, defer, bounce: one line of printable ASCII with its codes */
 	/* A rule could not be evaluated, and the verdict is VERDICT_DEFER. With ERR_LIMIT, the rule
-	 * can never be evaluated for this message. With ERR_NOT_FOUND, the DNS of the client's name
-	 * fails. */
+	 * can never be evaluated for this message. With ERR_NOT_FOUND, the DNS lookup of a name
+	 * that the client has given has failed. */
 	struct error *err;
 	bool is_junk;
 	struct slice folder, route;
@@ -194,7 +195,7 @@ struct rule_decision {
 	bool has_priority;
 	int priority;
 	bool files_for_sender;
-	struct slice sender_folder; /* empty: the one for sent mail */
+	struct slice sender_folder; /* empty: the sender's folder for sent mail */
 	struct rule_storing stored, stored_copy;
 	struct rule_addresses *copies, *redirects;
 	const struct rule_notice *notices;

@@ -4,7 +4,8 @@
 
 #include "mta/smime/smime.h"
 
-/* If our fields end the header, the content is all body, whatever it looks like. */
+/* Do the fields that we prepend end with an empty line? The content is then all body, whatever it
+ * looks like. */
 static inline bool fields_end_header(struct slice our_fields)
 {
 	return slice_ends_with(our_fields, SLICE("\r\n\r\n"));

@@ -52,7 +52,8 @@ static void read_report(struct scan *scan, struct slice name, struct slice value
 		scan->verdict.virus_level = 1;
 }
 
-/* A position counts our Received field, which milters do not see and which stays on top. */
+/* Applies a milter's change to the header. The position of an insertion counts our Received field,
+ * which milters do not see and which stays on top. */
 static void change_header(struct scan *scan, const struct milter_reply *change, bool has_space)
 {
 	struct draft *draft = &scan->draft;

@@ -41,7 +41,7 @@ struct replay {
 	struct milter_link link;
 	uint32_t protocol;
 	bool is_decided;
-	char skipped;   /* the command that the milter needs no more of */
+	char skipped;   /* the command that the milter has answered with MILTER_SKIP */
 	size_t changed; /* the bytes in the milter's modifications */
 };
 
@@ -130,7 +130,8 @@ static struct error *keep_modification(struct replay *r, const struct milter_rep
 {
 	struct buf *list = &r->result->modifications;
 	r->changed += MAX_OF(reply->name.len + reply->value.len, 1);
-	/* Some milters send the new body line by line. */
+	/* Some milters send the new body line by line, so only its first piece counts as a
+	 * modification. */
 	if (reply->code != MILTER_REPLACE_BODY || !r->result->has_body)
 		buf_append(list, slice_of(reply, sizeof(*reply)));
 	if (list->len > MODIFICATIONS_MAX * sizeof(*reply) ||

@@ -11,8 +11,8 @@
 #include "format/text/charset.h"
 #include "mta/scan/internal.h"
 
-/* Not every message is looked up in every list, so a message without a refusal does not end this
- * finding. */
+/* This finding lasts for a day. A message without a refusal does not end it, because not every
+ * message is looked up in every block list. */
 HEALTH_SIGNAL(resolver_health, HEALTH_FILTERS, 1,
 	"a blocklist refuses rspamd's DNS resolver, so more spam gets through; give rspamd a "
 	"recursive resolver of its own, or set rspamd.report_blocked_resolver to no",
@@ -202,8 +202,9 @@ static struct slice reasons_of(struct arena *arena, json_t *symbols)
 	return buf_as_slice(&text);
 }
 
-/* Does the action follow from the score alone? A module that forces one, such as antivirus, leaves
- * a message. The symbols' names cover a server without rspamd.virus_symbols. */
+/* Does the action follow from the score alone? A module that forces an action, such as antivirus,
+ * leaves a message. A symbol that ends in VIRUS counts too, in case rspamd.virus_symbols is not
+ * set. */
 static bool is_spam_verdict(
 	const struct scan *scan, const struct rspamd_action *action, json_t *result)
 {
@@ -220,7 +221,8 @@ static bool is_spam_verdict(
 	return strcmp(action->name, "soft reject") != 0;
 }
 
-/* "_BLOCKED" alone would also match the operator's own rules, and lists that require an account. */
+/* Raises the finding if a symbol says that a block list has refused rspamd's resolver. The ending
+ * "_BLOCKED" alone would also match the operator's own rules, and lists that require an account. */
 static void report_blocked_resolver(struct arena *arena, json_t *symbols)
 {
 	static const char *const endings[] = {"_BLOCKED_OPENRESOLVER", "SPAMHAUS_BLOCKED",

@@ -159,7 +159,8 @@ static void remove_foreign_spam_fields(struct scan *scan)
 	draft->count = kept;
 }
 
-/* Quarantined mail goes through the remaining filters, because a release does not. */
+/* Asks the filters in order. Quarantined mail still goes through the remaining filters, because a
+ * later release skips all filters. */
 static void ask_filters(struct scan *scan, struct scanners *scanners)
 {
 	for (size_t i = 0; i < scanners->count; i++) {
@@ -245,7 +246,8 @@ static bool any_applies_to(const struct scanners *scanners, const struct scan_re
 	return false;
 }
 
-/* Filters do not judge a user by the address, so a submission does not wait for the DNS. */
+/* Returns the client's confirmed reverse name. Filters do not judge a logged-in user by the IP
+ * address, so a submission does not wait for the DNS. */
 static struct slice find_client_name(
 	struct op *op, struct resolver *resolver, const struct scan_request *request)
 {

@@ -153,7 +153,8 @@ const char *smime_key_finding(struct arena *arena)
 	if (!smime_config.key_directory)
 		return NULL;
 
-	/* However many keys there are, reading them takes at most a fiftieth of the time. */
+	/* The result is cached for fifty times as long as reading the keys took, so many keys
+	 * cannot keep the node busy. */
 	AUTO_LOCK(&lock);
 	const uint64_t begun_ns = clock_monotonic_ns();
 	if (begun_ns >= fresh_until_ns) {

@@ -43,7 +43,8 @@ struct collection_item submission_record_encode(
 		record->id, buf_as_slice(&out), !record->is_accepted || record->is_destroyed};
 }
 
-/* Every element takes at least one octet. */
+/* Reads the length of a list. Every element takes at least one octet, so a count above the
+ * remaining octets is damage. */
 static size_t read_count(struct reader *reader)
 {
 	uint64_t count = reader_varint(reader);

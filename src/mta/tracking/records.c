@@ -72,7 +72,7 @@ struct change {
 	struct uuid id;
 	record_editor edit;
 	const void *argument;
-	struct submission_record record; /* result */
+	struct submission_record record; /* the record after the edit */
 };
 
 static struct error *apply(struct op *op, struct collection *all, void *context)
@@ -166,7 +166,8 @@ static bool has_expired(const struct submission_record *record, bool needs_room)
 	uint64_t now_us = clock_realtime_us();
 	if (is_unfinished(record))
 		return now_us > record->send_at_us + UNFINISHED_KEPT_US;
-	/* A restored or inherited queue may have the cancelled mail again. */
+	/* A cancelled record never expires early, because a restored or inherited queue may have
+	 * its mail again. */
 	if (record->undo == UNDO_CANCELLED)
 		return now_us > record->send_at_us + FINISHED_KEPT_US;
 	return needs_room || now_us > record->changed_us + FINISHED_KEPT_US;

@@ -32,8 +32,9 @@ struct host_failure setback_of_reply(struct op *op, const struct smtp_response *
 	return setback;
 }
 
-/* IPv4 and IPv6 have different source addresses, and a receiver may refuse only one of them, for
- * example for its lack of a PTR record. Refusals of the recipient (RFC 3463) apply to both. */
+/* Might the mail still pass over the other address family, where it was only deferred? IPv4 and
+ * IPv6 have different source addresses, and a receiver may refuse only one of them, for example for
+ * its lack of a PTR record. Refusals of the recipient (RFC 3463) apply to both. */
 static bool may_pass_otherwise(const struct job *job, const struct job_recipient *recipient,
 	const struct host_failure *result)
 {
@@ -114,7 +115,8 @@ static bool make_path(struct arena *arena, struct slice address, struct slice *r
 	return local.len && local.len <= LOCAL_PART_MAX;
 }
 
-/* An inner server trusts us, and would relay user%example.net@inner to example.net. */
+/* Does the local part route the mail to another host? An inner server trusts us, and would relay
+ * user%example.net@inner to example.net. */
 static bool names_another_host(struct slice address)
 {
 	struct slice local = slice_range(address, 0, address.len - address_domain(address).len - 1);

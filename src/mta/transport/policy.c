@@ -43,7 +43,7 @@ static struct error *find_tlsa(struct op *op, struct resolver *resolver, struct 
 	const char *name = arena_printf(&op->arena, "_%u._tcp." SLICE_FMT, port, SLICE_ARG(base));
 	struct error *err = dns_lookup(op, resolver, slice_from_cstr(name), DNS_TLSA, &answer);
 	if (err)
-		return err->kind == ERR_INVALID ? NULL : err; /* no record has so long a name */
+		return err->kind == ERR_INVALID ? NULL : err; /* the name is too long to exist */
 	if (!answer.is_secure || !answer.count)
 		return NULL;
 	policy->tlsa = answer.records;

@@ -101,7 +101,7 @@ struct error *relay_login_begin(struct op *op, struct relay_logins *logins,
 			TRY(fetch_token(op, logins, route, secret, &token));
 		buf_printf(&response, "user=%s\1auth=Bearer %s\1\1", route->user, token);
 		ret_lines[0] = base64_line(arena, "AUTH XOAUTH2 ", buf_as_slice(&response));
-		ret_lines[1] = "\r\n"; /* a challenge only carries an error */
+		ret_lines[1] = "\r\n"; /* XOAUTH2 sends a challenge only to report an error */
 	} else if (offer->extensions & SMTP_OFFERS_AUTH_PLAIN) {
 		buf_printf(&response, "%c%s%c%s", 0, route->user, 0, secret);
 		ret_lines[0] = base64_line(arena, "AUTH PLAIN ", buf_as_slice(&response));

@@ -275,7 +275,8 @@ static bool send_envelope(struct transaction *self)
 	return true;
 }
 
-/* Writes everything but the last byte, which is kept in *held: with BDAT, it ends the data. */
+/* Writes *held and then `bytes`, except for the last byte, which becomes the new *held. With BDAT
+ * the last byte ends the data, so it must not be sent early. */
 static struct error *write_holding(struct transaction *self, struct slice bytes, struct slice *held)
 {
 	if (!bytes.len)

@@ -204,7 +204,8 @@ static void note_fault(struct walk *walk, const struct host_failure *fault)
 		return;
 	}
 	walk->has_temporary_fault = true;
-	/* A server's reply to the mail explains more than a failure to reach the next one. */
+	/* If a server has replied to the mail, its reply is kept, because it explains more than a
+	 * failure to reach the next server. */
 	if (!walk->sessions)
 		job_record_all(walk->job, RECIPIENT_WAITING, fault);
 }
@@ -238,7 +239,8 @@ static bool use_session(struct walk *walk, struct slice key, struct smtp_peer *p
 		note_fault(walk, &fault);
 	} else if ((is_done = transaction_run(job, peer))) {
 		job->attempt->tls = slice_from_cstr(peer->tls);
-		walk->has_temporary_fault = true; /* for the recipients that remain */
+		/* Any recipients that remain were only deferred. */
+		walk->has_temporary_fault = true;
 		walk->sessions++;
 	}
 	walk->was_greeted |= is_done;
@@ -260,7 +262,8 @@ static void try_address(struct walk *walk, const struct tls_policy *policy,
 		.logins = transport->logins,
 		.host_name = transport->host_name,
 		.cancel_fd = transport->cancel_fd};
-	/* A new session goes stale only after a transaction that took some recipients. */
+	/* This loop ends, because a new session goes stale only after a transaction that took some
+	 * recipients. */
 	struct smtp_peer *peer;
 	while ((peer = peer_open(walk->job, &request)))
 		if (use_session(walk, key, peer))
@@ -341,7 +344,8 @@ static bool is_admitted(struct walk *walk, const struct host_addresses *addresse
 		if (!lowest || strcmp(text, lowest) < 0)
 			lowest = text;
 	}
-	/* What a host says to one source address does not apply to another. */
+	/* A named route has its own limit at the host, because what a host says to one source
+	 * address does not apply to another. */
 	if (job->route != &walk->transport->routes.fallback)
 		lowest = arena_printf(&job->op->arena, "%s %s", lowest, job->route->name);
 	walk->was_admitted =
@@ -379,7 +383,8 @@ static void try_host(struct walk *walk)
 		try_addresses(walk, &policy, &addresses);
 		return;
 	} else {
-		/* The refusal may concern only this mail, so it must not delay other mail. */
+		/* The TLS policy may rule the host out only for this mail. So the destination does
+		 * not count as down, which would delay other mail. */
 		walk->was_greeted = true;
 	}
 	note_fault(walk, &fault);
