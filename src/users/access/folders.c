@@ -79,7 +79,8 @@ struct error *access_rename(struct op *op, struct principal who,
 struct error *access_rename_children(
 	struct op *op, struct principal who, struct access_name from, struct access_name to)
 {
-	/* A parent that is only a name has no ACL, so only the owner has rights to it. */
+	/* A parent that exists only in its children's paths has no ACL, so only the owner has
+	 * rights to it. */
 	if (!principal_owns(who, from.owner))
 		return access_no_mailbox(op, from.shown);
 	if (!ID_EQUAL(from.owner, to.owner))

@@ -19,7 +19,8 @@ MUST_CHECK struct error *access_delete_empty(struct op *op, struct principal who
 MUST_CHECK struct error *access_rename(struct op *op, struct principal who,
 	const struct access_mailbox *mailbox, struct slice path, struct access_name to);
 
-/* Subscriptions are names in the principal's own account. */
+/* Subscribes to a name, or unsubscribes. Subscriptions are stored in the principal's own
+ * account. */
 MUST_CHECK struct error *access_subscribe(
 	struct op *op, struct principal who, struct slice name, bool subscribed);
 

@@ -86,7 +86,8 @@ struct error *access_reveal_hidden(
 			TRY(rename_root(op, who, root, &name));
 		renamed = root;
 		*ret_has_renamed = true;
-		/* Clients that show only subscribed folders must show the mail too. */
+		/* Subscribe to a renamed folder that has mail, or clients that show only subscribed
+		 * folders would hide that mail. */
 		if (list->items[i].messages || list->items[i].is_subscribed)
 			TRY(mailbox_subscribe(op, who.store, who.account,
 				slice_printf(&op->arena, SLICE_FMT SLICE_FMT, SLICE_ARG(name),

@@ -6,7 +6,8 @@
 #include "users/directory/addresses/groups.h"
 #include "users/directory/tenants/tenants.h"
 
-/* Sharing needs no consent, so the work that others can cause for one user is limited. */
+/* At most this many accounts that share with one user are listed. Sharing needs no consent, so
+ * others could otherwise cause unlimited work for that user. */
 #define SHARERS_MAX 1000
 
 static const struct slice anyone = SLICE_INIT("anyone");
@@ -87,7 +88,8 @@ static struct error *find_group(struct op *op, struct principal who, struct acco
 		slice_from(address, slice_find_char(address, '@') + 1), ret_group);
 }
 
-/* A user or group that was deleted can still be removed from a list. */
+/* Looks the name up in the mailbox's own ACL, so that the entry of a deleted user or group can
+ * still be removed. */
 static struct error *find_former(struct op *op, const struct mailbox_status *status,
 	struct slice name, struct acl_entry *entry)
 {

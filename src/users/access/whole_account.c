@@ -84,15 +84,17 @@ static struct error *share_other_folders(struct op *op, struct principal owner, 
 		if (!err && listed != rights && (!keeps_exceptions || listed & RIGHT_WHOLE_ACCOUNT))
 			err = share_folder(op, owner, folder, name, rights);
 		err = op_release(op, mark, err);
-		/* A deleted group is unknown to a folder whose ACL does not name it. */
+		/* When a deleted group's grant is revoked, a folder whose ACL does not name that
+		 * group fails with ERR_INVALID, which is ignored. */
 		if (err && err->kind != ERR_NOT_FOUND && (rights || err->kind != ERR_INVALID))
 			return op_wrap(op, err, "the folder " SLICE_FMT, SLICE_ARG(folder->path));
 	}
 	return NULL;
 }
 
-/* The entry of INBOX marks a grant as complete, so an interrupted grant is repeated from the start.
- * The last pass finds the folders that were created before they could inherit the entry. */
+/* Sets the grantee's rights on all folders. A new grant writes the entry of INBOX after the others,
+ * because that entry marks the grant as complete. A final pass then finds the folders that were
+ * created before they could inherit the entry. */
 static struct error *share_all_folders(
 	struct op *op, struct principal owner, struct slice name, unsigned rights)
 {

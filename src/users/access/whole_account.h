@@ -30,6 +30,7 @@ MUST_CHECK struct error *access_subscriptions(
 MUST_CHECK struct error *access_subscriptions_in(struct op *op, struct principal who,
 	struct account_id owner, struct slice **ret_names, size_t *ret_count);
 
-/* As account_may_send_as, and also the addresses of an account that lets the user send for it. */
+/* Like account_may_send_as(), but also allows the addresses of an account that lets the user send
+ * for it. */
 MUST_CHECK struct error *access_may_send_as(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_may);

@@ -110,8 +110,9 @@ void mail_log_count_full(struct arena *arena)
 		(struct mail_counts){.full = 1});
 }
 
-/* A sender may have as many entries as there is room left, and so at most half of all. The logins
- * of a tenant count as one sender. */
+/* Counts one more entry, and returns false if there is no room for it. A sender may have as many
+ * entries as there is room left, and so at most half of `most`. The logins of a tenant count as one
+ * sender. */
 static bool take_room(uint64_t *all, uint16_t *own, uint64_t most)
 {
 	const bool has_room = *all < most && fair_share_rule(most, *all, *own, 1);

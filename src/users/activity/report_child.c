@@ -27,8 +27,8 @@ struct error *report_parse_in_child(struct op *op, struct slice bytes, struct re
 	struct confined_result result;
 	if (bytes.len > REPORT_BYTES_MAX)
 		return op_fail(op, ERR_INVALID, "it has more than 4 MiB");
-	/* A report beyond the limit is refused, because waiting for a child would let a flood of
-	 * reports occupy every delivery thread. */
+	/* A report is refused while CHILDREN_MAX children run, because waiting for a child would
+	 * let a flood of reports occupy every delivery thread. */
 	struct error *err = ++children > CHILDREN_MAX
 				    ? op_fail(op, ERR_LIMIT, "too many reports arrived at once")
 				    : confined_run(op, &report_child, &bytes, 1, &result);

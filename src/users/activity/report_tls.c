@@ -29,7 +29,8 @@ static uint64_t seconds_of(struct op *op, struct slice text)
 	return seconds > 0 ? (uint64_t)seconds : 0;
 }
 
-/* The details need not explain every failure, and may count one session twice. */
+/* Adds the sessions of one policy to the report. Its failure details need not explain every
+ * failure, and may count one session twice, so the summary's total decides. */
 static void add_policy(struct op *op, struct report *report, const json_t *policy)
 {
 	const json_t *summary = json_object_get(policy, "summary");

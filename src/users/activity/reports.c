@@ -46,7 +46,8 @@ static bool is_about(struct slice name, struct slice domain)
 	       (!start || AT(name, start - 1) == '.');
 }
 
-/* A report that arrives twice has the same key. */
+/* Parses and records one report. A report that arrives twice gets the same row key, and so counts
+ * once. */
 static struct error *take_report(struct op *op, struct slice domain, struct slice bytes)
 {
 	struct arena *arena = &op->arena;
@@ -79,7 +80,7 @@ static struct error *take_report(struct op *op, struct slice domain, struct slic
 	return NULL;
 }
 
-/* Reporters label their files in many ways. */
+/* Could the part be a report? Reporters use many media types for their files. */
 static bool may_be_report(const struct mime_part *part)
 {
 	static const char *const subtypes[] = {"gzip", "x-gzip", "zip", "x-zip", "x-zip-compressed",

@@ -210,7 +210,8 @@ static void write_use(struct op *op, struct admin_tokens *tokens, struct uuid id
 		key_id_row(&op->arena, USE_ROW, id),
 		row_encode_in(&op->arena, &admin_token_use_row, &use), now_us);
 	struct error *err = engine_write(tokens->engine, op, rows.items, rows.count, RELAXED);
-	/* The request continues, because the time of the last use is only informative. */
+	/* A failed write does not fail the request, because the time of the last use is only
+	 * informative. */
 	if (err)
 		log_debug(op, "admin-token-use-not-written", FIELD_ERROR(op, err));
 }
@@ -310,7 +311,7 @@ struct error *admin_token_revoke(struct op *op, struct admin_tokens *tokens, str
 	struct error *err = found ? rows_delete(tokens->engine, op, &admin_token_table,
 					    partition(&op->arena), rows, ARRAY_SIZE(rows))
 				  : op_fail(op, ERR_NOT_FOUND, "token not found");
-	/* An uncertain delete may have been applied too. */
+	/* An uncertain delete may have been applied, so it invalidates the cache too. */
 	if (found && (!err || err->kind == ERR_UNCERTAIN))
 		forget(tokens);
 	return err;

@@ -30,7 +30,8 @@ MUST_CHECK struct error *admin_token_find(struct op *op, struct admin_tokens *to
 MUST_CHECK struct error *admin_token_list(struct op *op, struct admin_tokens *tokens,
 	struct admin_token_info **ret_infos, size_t *ret_count);
 
-/* Fills in the token's hash and creation time. *ret_secret cannot be retrieved later. */
+/* Creates a token, and fills in its hash and creation time. *ret_secret cannot be retrieved
+ * later. */
 MUST_CHECK struct error *admin_token_create(struct op *op, struct admin_tokens *tokens,
 	struct admin_token *token, struct uuid *ret_id, struct slice *ret_secret);
 

@@ -27,7 +27,8 @@ static void start_sodium(void)
 	has_sodium = sodium_init() >= 0;
 }
 
-/* libsodium does not say why it has failed, so libargon2 then gives the result or the reason. */
+/* Computes the hash with libsodium. If that fails, libargon2 computes it or reports the error,
+ * because libsodium gives no reason. */
 static int derive(struct usual_hash *usual, struct slice password)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;

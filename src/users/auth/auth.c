@@ -171,8 +171,8 @@ const char *const *sasl_mechanisms(const struct sasl_terms *terms)
 		"LOGIN", "OAUTHBEARER", "XOAUTH2", NULL};
 	static const char *const in_the_open[] = {"SCRAM-SHA-256", NULL};
 	const char *const *all = terms->backend->oidc ? with_oauth : for_passwords;
-	/* SCRAM takes no app password and cannot be proxied, and clients that choose it do not try
-	 * another mechanism. */
+	/* SCRAM is not offered where it may fail for a valid login: it takes no app password and
+	 * cannot be proxied, and clients that choose it do not try another mechanism. */
 	if (!terms->backend->find_scram_keys || !password_offers_scram() || old_server_is_set() ||
 		login_config.requires_app_passwords)
 		return terms->is_private ? all + 2 : in_the_open + 1;

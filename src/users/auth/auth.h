@@ -15,7 +15,7 @@ struct sasl_terms {
 	const struct auth_backend *backend;
 	bool is_private;              /* TLS or loopback, so plaintext passwords are allowed */
 	struct slice channel_binding; /* tls-exporter, or empty */
-	struct session *session;      /* is told of a login as another user; may be NULL */
+	struct session *session;      /* records a login as another user; may be NULL */
 	bool may_hash;                /* for sasl_login: the caller runs in LANE_AUTH */
 };
 

@@ -28,11 +28,11 @@ struct auth_identity {
 	struct slice credential_name; /* of an app password or token; in the arena */
 	uint64_t expires_us;          /* of the credential; 0: never */
 	bool is_by_former_address;    /* the name that was given is from before a rename */
-	/* LDAP does not date the password, so `credential` stays the same when the password
-	 * changes. */
+	/* The LDAP entry has no time of the last password change, so `credential` stays the same
+	 * when the password changes. */
 	bool is_password_undated;
 	enum credential_kind kind;
-	uint8_t protocols; /* as in struct user_token */
+	uint8_t protocols; /* the protocols that the credential allows, as in struct user_token */
 };
 
 /* What a server needs for a SCRAM-SHA-256 exchange (RFC 5802 3), in the operation's arena. */

@@ -53,7 +53,8 @@ static struct error *describe(struct op *op, struct accounts *accounts,
 	TRY(row_decode(op, &delegation_row, row->value, &delegation));
 	ret_info->account = delegate;
 	ret_info->created_us = delegation.created_us;
-	/* An account keeps its address after its user was removed. */
+	/* An account keeps its address after its user was removed, so check that the address still
+	 * belongs to this account. */
 	TRY(account_address(op, accounts, delegate, &ret_info->address));
 	TRY(user_get(op, accounts, ret_info->address, &user));
 	return ID_EQUAL(user.account, delegate)

@@ -9,7 +9,8 @@
 #include "users/directory/login_terms.h"
 #include "users/directory/tenants/tenants.h"
 
-/* Reports go to these names, and certificate authorities accept them as proof of a domain. */
+/* No user with one of these local parts is created, because reports go to them, and certificate
+ * authorities accept them as proof of owning a domain. */
 #define ROLE_NAMES SLICE("abuse admin administrator hostmaster postmaster root webmaster")
 
 static bool carries_rights(struct op *op, struct accounts *accounts, const struct address *address)
@@ -39,6 +40,7 @@ struct error *first_login_create_user(struct op *op, struct accounts *accounts, 
 		user_create(op, accounts, address.text, &(struct password_record){0}, NULL);
 	if (!err)
 		log_info(op, "oidc-user-created", FIELD_SLICE("user", address.text));
-	/* A client may open several connections at its first login. */
+	/* ERR_EXISTS is no failure, because a client may open several connections at its first
+	 * login. */
 	return err && err->kind != ERR_EXISTS ? err : NULL;
 }

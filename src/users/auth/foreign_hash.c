@@ -432,7 +432,8 @@ static struct slice with_scheme(struct op *op, struct slice given)
 	return slice_printf(&op->arena, "{%s}" SLICE_FMT, name, SLICE_ARG(given));
 }
 
-/* An export writes the hash unescaped into a colon-separated line. */
+/* Is the text free of colons and control characters? An export writes the hash unescaped into a
+ * colon-separated line. */
 static bool fits_a_field(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)

@@ -99,9 +99,10 @@ static struct attempt attempt_at(
 	return (struct attempt){login.account, hash_of(ID_SLICE(login.account), login.password)};
 }
 
-/* A user's known clients are neither locked by the failures of other clients nor add to those
- * counts. Anyone can be behind a webmail host, so a login from such a host does not raise its
- * limit. */
+/* Sets the attempt's limits. The limits per address and per user do not apply to a user's known
+ * clients or to webmail hosts, so the failures of other clients cannot lock them out. A known
+ * client also gets a higher limit per name. A webmail host does not, because anyone can be behind
+ * it. */
 static void choose_limits(struct attempt *attempt)
 {
 	struct slice network = slice_of(attempt->peer.key, sizeof(attempt->peer.key));
@@ -207,8 +208,8 @@ bool guess_is_allowed(struct op *op, const struct auth_backend *backend, struct 
 	if (!lock_of(&attempt).setting)
 		return true;
 	metric_add(&refusals, 1);
-	/* The bucket lets the helpdesk also see a user who is locked out by the failures of other
-	 * clients. */
+	/* Create a PER_NAME bucket although nothing is counted, so that the helpdesk also sees a
+	 * client that is locked out by the failures of other clients. */
 	AUTO_LOCK(&lock);
 	if (!ID_IS_NIL(attempt.account))
 		take_bucket(&attempt, PER_NAME);
@@ -274,7 +275,8 @@ static void peer_of(const struct bucket *bucket, struct peer_address *ret_peer)
 {
 	struct sockaddr_in6 address = {.sin6_family = AF_INET6};
 	memcpy(&address.sin6_addr, bucket->network, sizeof(bucket->network));
-	/* Masking ::1 to its /64 gives the unspecified address. */
+	/* The bucket has only the client's /64, and masking turns ::1 into the unspecified
+	 * address. */
 	if (IN6_IS_ADDR_UNSPECIFIED(&address.sin6_addr))
 		address.sin6_addr = in6addr_loopback;
 	peer_address_from((const struct sockaddr *)&address, ret_peer);

@@ -21,7 +21,7 @@ void guess_was_wrong(struct op *op, const struct auth_backend *backend, struct g
 struct login_lock {
 	const char *client; /* empty: every address that is not known for the user */
 	const char *setting;
-	uint64_t seconds; /* until the next attempt */
+	uint64_t seconds; /* until the next attempt is allowed */
 };
 
 /* Lists the locks that currently block this user's logins, in the operation's arena. */

@@ -52,7 +52,8 @@ void login_cache_free(struct login_cache *cache)
 	free(cache);
 }
 
-/* The credential is part of the key, so that equal passwords have different proofs. */
+/* Makes the entry, whose proof is an HMAC of the password. The credential's id is part of the HMAC
+ * key, so that equal passwords have different proofs. */
 static struct entry make_entry(const struct login_cache *cache,
 	const struct auth_identity *identity, struct slice password)
 {

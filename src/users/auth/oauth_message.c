@@ -52,7 +52,7 @@ bool oauthbearer_parse(struct arena *arena, struct slice input, struct oauth_mes
 	if (!slice_split(&input, SEPARATOR, &header) || !input.ptr ||
 		!slice_split(&header, ',', &binding) || !slice_split(&header, ',', &identity))
 		return false;
-	/* Net_SMTP before 1.12.2 omits the comma after the name. */
+	/* The comma after the name is optional, because PHP's Net_SMTP before 1.12.2 omits it. */
 	if (header.len || (!header.ptr && !identity.len))
 		return false;
 	/* The mechanism has no channel binding. */

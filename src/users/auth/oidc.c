@@ -78,7 +78,8 @@ static struct error *by_introspection(struct op *op, struct check *check)
 	return NULL;
 }
 
-/* Userinfo names no audience, so it only completes the claims of a token that is valid. */
+/* Adds the claims from the userinfo endpoint. They name no audience, so they may only complete a
+ * token that is already valid. */
 static struct error *add_userinfo(struct op *op, struct check *check)
 {
 	json_auto_t *info = NULL;
@@ -141,7 +142,7 @@ static bool has_plus(struct slice address)
 	return slice_find_char(address, '+') < address.len;
 }
 
-/* A token names an address, which may have had another owner when it was issued. */
+/* Refuses a token that may have been issued while its address had another owner. */
 static struct error *check_successor(
 	struct op *op, struct accounts *accounts, struct check *check, struct slice address)
 {

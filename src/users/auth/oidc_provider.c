@@ -228,7 +228,7 @@ struct error *oidc_verify_signature(
 	*ret_is_valid = is_signed(oidc, jwt);
 	if (*ret_is_valid)
 		return NULL;
-	/* The provider may have a new key. */
+	/* The signature may be from a key that the provider has added since the last fetch. */
 	refresh_keys(op, oidc);
 	while (oidc->is_fetching)
 		condition_wait(&oidc->fetched, &oidc->lock);

@@ -31,7 +31,8 @@
 
 #define HOLD_WAIT_NS (10 * NS_PER_S)
 #define HOLD_POLL_NS (100 * NS_PER_MS)
-/* Few logins may wait for the switch of a move, because each occupies a thread of LANE_LOGIN. */
+/* At most this many logins wait for the switch of a move, because each occupies a thread of
+ * LANE_LOGIN. */
 #define WAITERS_MAX 4
 #define CHECK_DEADLINE_NS (10 * NS_PER_S)
 #define IDLE_CHECK_MS 10000
@@ -299,7 +300,8 @@ struct error *old_server_admit(
 	if (err) {
 		log_warn(op, "old-server-login-failed", FIELD_SLICE("user", user.address),
 			FIELD_ERROR(op, err));
-		/* SASL_LIMITED is the temporary failure that shows the reason. */
+		/* If the old server gave a reason, the outcome stays SASL_LIMITED, a temporary
+		 * failure that shows the reason to the client. */
 		return refusal.reason && *refusal.reason
 			       ? NULL
 			       : op_fail(op, ERR_UNAVAILABLE,

@@ -72,7 +72,8 @@ static bool take_extra(struct op *op, struct slice field, struct passwd_line *li
 	return true;
 }
 
-/* Spaces separate the fields, but "storage=2 GB" must not be read as 2 KiB. */
+/* Takes the next extra field. Spaces separate the fields, but a unit stays with its number, so that
+ * "storage=2 GB" is not read as 2 KiB. */
 static bool next_extra(struct op *op, struct slice *rest, struct slice *ret_field)
 {
 	uint64_t bytes;
@@ -99,7 +100,8 @@ struct error *passwd_line_parse(
 	*ret_has_user = text.len && AT(text, 0) != '#';
 	if (!*ret_has_user)
 		return NULL;
-	/* A local part may contain a bar, but a domain cannot. */
+	/* docker-mailserver separates the fields by "|". A local part may contain that character
+	 * too, so it counts as a separator only after the "@". */
 	const size_t bar = slice_find_char(text, '|'), colon = slice_find_char(text, ':');
 	const bool has_bars = slice_find_char(text, '@') < bar && bar < colon;
 	const bool has_fields = has_bars || colon < text.len;
@@ -107,7 +109,7 @@ struct error *passwd_line_parse(
 		slice_split(&text, has_bars ? '|' : ':', &fields[i]);
 	line.user = slice_trim(fields[0]);
 	line.hash = fields[1];
-	/* `passwd -l` puts a mark before the hash. */
+	/* `passwd -l` locks a user by putting "!" before the hash. */
 	while (slice_starts_with(line.hash, SLICE("!"))) {
 		line.hash = slice_from(line.hash, 1);
 		line.is_disabled = true;

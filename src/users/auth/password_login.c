@@ -15,9 +15,9 @@
 
 #define ABANDONED_AFTER_NS (2 * NS_PER_S)
 
-/* A client that has closed its sending side may be a script that still reads. A script is likely if
- * the client has sent more than the login. While no other login waits, hashing for such a client
- * delays nobody. */
+/* A client that has closed its sending side may be a script that still reads the replies. So its
+ * login is dropped only after a long wait, or if other logins are waiting and the client has sent
+ * no further commands, as a script would have. */
 bool login_is_abandoned(enum client_presence presence, uint64_t waited_ns)
 {
 	if (presence == CLIENT_PRESENT)
@@ -58,7 +58,8 @@ static struct error *check_password(struct op *op, const struct auth_backend *ba
 	bool is_valid = false;
 	*ret_identity = (struct auth_identity){0};
 	*ret_verdict = PASSWORD_WRONG;
-	/* A revoked app password must not reach a directory that locks accounts after failures. */
+	/* A password that looks like an app password is never passed to the backend. A revoked one
+	 * could otherwise make an LDAP directory lock the account. */
 	if (is_app_password) {
 		TRY(app_password_verify(op, backend, name, password, ret_identity, &is_valid));
 	} else if (!guess_is_allowed(op, backend, who)) {

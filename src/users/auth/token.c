@@ -144,7 +144,7 @@ static bool accepts(const struct user_token *token, const uint8_t hash[static SH
 	       CRYPTO_memcmp(token->hash.ptr, hash, SHA256_SIZE) == 0 && !has_expired(token);
 }
 
-/* The identity that the user's password would give. */
+/* Finds the identity that a login with the user's password would give. */
 static struct error *find_user(struct op *op, struct accounts *accounts,
 	const struct auth_backend *backend, struct account_id account,
 	struct auth_identity *ret_identity, bool *ret_may_log_in)

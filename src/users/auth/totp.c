@@ -259,7 +259,7 @@ struct error *totp_count_recovery_codes(
 
 /* Claims a recovery code. Each attempt writes its claim before it reads the other claims, so of two
  * attempts at least one sees the other. A claim stays for CLAIM_KEPT_US, because a node that spends
- * another code at the same time writes this code back. */
+ * another code at the same time may write back the list that still has this code. */
 static struct error *claim_code(struct op *op, struct accounts *accounts, struct account_id account,
 	struct slice hash, bool *ret_is_alone)
 {
@@ -377,7 +377,8 @@ struct error *totp_confirm(
 	if (!stored.key.is_unconfirmed)
 		return NULL;
 
-	/* The version is the lowest possible, so that a concurrent removal of the key wins. */
+	/* The new row gets the lowest possible version, so that a concurrent removal of the key
+	 * wins. */
 	TRY(rows_put(engine_of(accounts), op, &totp_table, ID_SLICE(account),
 		key_kind_row(&op->arena, TOTP_ROW_KEY), &totp_key_row,
 		&(struct totp_key){stored.key.key}, stored.versions[TOTP_ROW_KEY] + 1));

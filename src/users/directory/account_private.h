@@ -37,7 +37,8 @@ void ldap_directory_free(struct ldap_directory *ldap);
 /* `name` is normalised. The state is RECORD_DELETED if there is no such user. */
 MUST_CHECK struct error *user_read(
 	struct op *op, struct accounts *accounts, struct slice name, struct user *ret_user);
-/* Marks the record as deleted, and keeps only the fields that stop the account from returning. */
+/* Marks the record as deleted, and clears its password, its send-as right and its former name. The
+ * account id stays in the record. */
 void user_retire(struct user *user);
 /* Prepares a record that replaces `before` under the same address. `before` is zeroed if the
  * address had no record. */
@@ -134,8 +135,9 @@ MUST_CHECK struct error *directory_names(struct op *op, struct accounts *account
 	enum directory_kind kind, struct list_part *part, struct slice **ret_names,
 	size_t *ret_count);
 
-/* Takes one target out of an alias, and removes the alias if that was its last target. Both names
- * are normalised. ERR_NOT_FOUND: the alias does not have this target. */
+/* Takes one target out of an alias. An alias that loses its last target is emptied (see aliases.c),
+ * and such a forward is removed. Both names are normalised. ERR_NOT_FOUND: the alias does not have
+ * this target. */
 MUST_CHECK struct error *alias_remove_target(struct op *op, struct accounts *accounts,
 	struct slice name, struct slice target, bool *ret_was_last);
 

@@ -11,7 +11,7 @@
 struct calendar_copies {
 	struct calendar_copy *items; /* the newest first, in the operation's arena */
 	size_t count;
-	bool is_erased; /* false for an account that is merely unknown */
+	bool is_erased; /* the account's data was erased; false for an unknown account */
 };
 
 /* Lists the newest 1,000 copies. */

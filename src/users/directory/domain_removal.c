@@ -6,7 +6,8 @@
 #include "users/directory/addresses/targets.h"
 #include "users/directory/tenants/tenants.h"
 
-/* A listed name may be left from an interrupted request, so only its record counts. */
+/* Fails if the listed name has a user. An interrupted request may have left a name without a record
+ * in the listing. */
 static struct error *refuse_user(
 	struct op *op, struct accounts *accounts, struct slice name, void *context, bool *ret_taken)
 {

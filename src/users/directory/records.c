@@ -198,7 +198,7 @@ struct listing {
 struct page {
 	struct slice *names;
 	size_t count;
-	struct slice end; /* that name; empty: all shards are exhausted */
+	struct slice end; /* the name up to which all shards were read; empty: all are exhausted */
 };
 
 static struct error *read_page(

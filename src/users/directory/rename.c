@@ -24,7 +24,7 @@ struct renaming {
 	struct slice from, to;
 	struct user user; /* the old record */
 	struct account_id account;
-	struct quota_limits quota; /* for the limits that the user lacks */
+	struct quota_limits quota; /* supplies the limits that the user has not set */
 	bool keeps_alias;
 	bool ignores_user; /* a user who has the new address is no obstacle */
 };
@@ -52,8 +52,8 @@ static struct error *check(struct op *op, struct renaming *r)
 	if (r->user.move_state != LIVES_HERE)
 		return op_fail(
 			op, ERR_INVALID, "the user's move from the old server is not finished");
-	/* The former account would stay in the old domain, where a legal hold on the new domain
-	 * would not cover it. */
+	/* A replaced account that is not yet removed would stay in the old domain, where a legal
+	 * hold on the new domain would not cover it. */
 	if (!uuid_is_nil(r->user.former_account))
 		return op_fail(
 			op, ERR_INVALID, "the user's delete-data is not finished; repeat it");

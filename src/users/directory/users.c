@@ -289,11 +289,11 @@ struct editing {
 	bool marks_as_left, marks_as_locked_down, revokes_shares, confirms_rights;
 	bool leave;
 	bool remove;
-	bool is_last_step; /* the last step of the removal */
+	bool is_last_step; /* this edit marks the record as deleted, which ends the removal */
 	/* The account that the address must have. If this field is nil, any account matches, and is
 	 * stored here. */
 	struct account_id account;
-	bool has_changed_quota; /* result */
+	bool has_changed_quota; /* result: the edit has changed the quota */
 };
 
 static struct error *edit_user(struct op *op, void *row, bool found, void *context)

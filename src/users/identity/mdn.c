@@ -93,7 +93,8 @@ static void parse_field(struct arena *arena, const struct header_field *field, s
 		mdn->extensions[mdn->extension_count++] = (struct mdn_field){name, value};
 }
 
-/* A notification inside an attached message is not this message's. */
+/* Finds the notification part. One inside an attached message belongs to that message, and is
+ * skipped. */
 static const struct mime_part *find_notification(const struct mime_part *root)
 {
 	for (const struct mime_part *part = root; part; part = mime_next(root, part)) {

@@ -26,13 +26,14 @@ bool filters_apply(struct filters *filters, struct blob_id version);
 struct filter_run {
 	struct account_id account;
 	struct blob_id version; /* of the user's scripts; nil: none */
-	/* If set, only this program runs. The mail was delivered earlier, and so does not count as
-	 * a duplicate. */
+	/* If set, only this program runs, on mail that was delivered earlier. Sieve's duplicate
+	 * test then does not count the mail as a duplicate. */
 	const struct sieve_program *only;
-	bool only_replies;         /* only the out-of-office reply runs */
-	bool is_junk;              /* junk gets no automatic reply */
-	struct accounts *accounts; /* NULL: the envelope recipient counts as the user's own */
-	struct sieve_input input;  /* filters_run() sets the scripts, host, time and limits */
+	bool only_replies; /* only the out-of-office reply runs */
+	bool is_junk;      /* junk gets no automatic reply */
+	/* NULL: any envelope recipient counts as the user's own address. */
+	struct accounts *accounts;
+	struct sieve_input input; /* filters_run() sets the scripts, host, time and limits */
 };
 
 /* Scripts that are permanently unreadable count as a runtime error, so that the mail is still

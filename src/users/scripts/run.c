@@ -156,7 +156,8 @@ static bool has_program(const struct compiled *scripts, const struct sieve_progr
 	return false;
 }
 
-/* Sets `named_us` in the actions of the user's own scripts. */
+/* Records for each recipient in the actions of the user's own scripts since when the scripts have
+ * named it. */
 static void date_recipients(struct op *op, const struct asking *asking, struct sieve_result *result)
 {
 	for (size_t i = 0; i < result->count; i++) {

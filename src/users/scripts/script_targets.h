@@ -10,6 +10,7 @@
 struct script_targets script_targets_renew(
 	struct op *op, const struct script_set *stored, const struct script_set *edited);
 
-/* `version` is the version of the document that `targets` come from. */
+/* Returns since when the scripts have named the address. `version` is the version of the document
+ * that `targets` come from. */
 uint64_t script_targets_named_us(
 	struct script_targets targets, struct blob_id version, struct slice address);

@@ -90,8 +90,8 @@ static struct error *put_alias(struct op *op, void *row, bool found, void *conte
 	const bool has_all_users = targets_have_all_users(edit->targets, edit->count);
 	if (is_live && (edit->adds || has_all_users))
 		TRY(alias_decode_targets(op, alias->targets, &present, &count));
-	/* The group is closed in the same write, so that an outside sender can never reach all
-	 * users. */
+	/* A group that gains all users as a target is closed in the same write, so that an outside
+	 * sender can never reach all users. */
 	if (has_all_users && !targets_have_all_users(present, count)) {
 		alias->writers =
 			alias->writers == WRITERS_ANYONE ? WRITERS_MEMBERS : alias->writers;

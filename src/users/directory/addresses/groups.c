@@ -46,7 +46,7 @@ static void put_row(struct op *op, struct mutations *rows, struct slice member, 
 static struct error *read_rows(struct op *op, struct accounts *accounts, struct slice member,
 	size_t limit, struct engine_rows *ret_rows)
 {
-	/* "!" is the character after the space. */
+	/* The scan ends at "MEMBER!", because "!" follows the space in ASCII. */
 	return engine_scan_or_relaxed(accounts->engine, op, &directory_table,
 		key_directory(&op->arena, DIRECTORY_MEMBER, member),
 		make_key(op, member, SLICE_NONE),
@@ -82,8 +82,9 @@ static struct error *visit_later(struct walk *walk, struct slice name)
 	return NULL;
 }
 
-/* The rows are written before nested aliases are read, and an alias is written before its rows are
- * read. So of two concurrent changes, one always sees the other. */
+/* Writes the index rows for an alias's targets. These rows are written before nested aliases are
+ * read, and an alias is written before its index rows are read. So of two concurrent changes, one
+ * always sees the other. */
 static struct error *index_targets(
 	struct walk *walk, struct slice alias, const struct slice *targets, size_t count)
 {
@@ -206,7 +207,8 @@ static struct error *visit_aliases_of(struct walk *walk, struct slice member)
 	return NULL;
 }
 
-/* An alias can have an LDAP group as a target, unless something local has the group's address. */
+/* Adds the user's LDAP groups that an ACL has named, and visits the aliases that have such a group
+ * as a target. An alias cannot lead to a group whose address a local user or alias has. */
 static struct error *add_ldap_groups(
 	struct walk *walk, struct slice address, const struct user *member, struct buf *ids)
 {

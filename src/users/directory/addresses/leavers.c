@@ -69,7 +69,7 @@ struct error *address_names_leaver(
 	struct op *op, struct accounts *accounts, struct slice name, bool *ret_does)
 {
 	struct user user = {0};
-	/* The resolver never caches a leaver. */
+	/* The resolver never caches a leaver, so a cached recipient needs no read. */
 	if (!recent_find(&accounts->recipients, name, &(struct account_id){0}))
 		TRY(find_named(op, accounts, &name, &user));
 	*ret_does = is_leaver(&user);

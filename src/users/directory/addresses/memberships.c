@@ -27,7 +27,8 @@ static struct slice local_part(struct slice address)
 	return slice_range(address, 0, slice_find_char(address, '@'));
 }
 
-/* *ret_is_alike: one of the known addresses differs only in its domain. */
+/* Is the address the user's own, or an alias that leads only to the user? If not, *ret_is_alike
+ * says whether it differs from one of those only in its domain. */
 static bool is_known(const struct finding *f, struct slice address, bool *ret_is_alike)
 {
 	*ret_is_alike = false;
@@ -72,7 +73,8 @@ static struct error *examine(struct op *op, struct finding *f, const struct alia
 	if (alias->target_count && f->shared.count - before == alias->target_count) {
 		for (size_t i = before; i < f->shared.count; i++)
 			f->shared.items[i].is_sole = true;
-		/* A user who forwards is still a member of groups in their own right. */
+		/* An alias that leads only to the user counts as another address of that user. A
+		 * user who forwards does not, and remains a separate member of groups. */
 		if (!is_forward)
 			*ARENA_PUSH(f->kept, f->sole.items, f->sole.count) =
 				f->shared.items[before];

@@ -205,7 +205,8 @@ struct error *domain_set_pattern(struct op *op, struct accounts *accounts, struc
 	return domain_change(op, accounts, edit.domain, edit_patterns, &edit, &row);
 }
 
-/* A loop passes through a name that nothing defines, or through an alias of the target domain. */
+/* Checks that a domain alias creates no loop. Any loop passes through a name that nothing defines,
+ * or through an alias of the target domain, so those names are tried. */
 static struct error *check_alias(struct op *op, const struct edit *edit, const struct domain *row)
 {
 	TRY(check_name(op, edit, row, join_texts(op, SLICE(" @"), edit->domain)));

@@ -129,7 +129,7 @@ struct error *alias_remove(struct op *op, struct accounts *accounts, struct slic
 	TRY(address_normalise(op, accounts, address, &parsed));
 	TRY(alias_find_state(op, accounts, parsed.text, &state));
 	TRY(user_read(op, accounts, parsed.text, &user));
-	/* During a rename, the address is still a user's. */
+	/* During a rename the address is still a user's, and the references to it must stay. */
 	if ((state == ALIAS_LIVE || state == ALIAS_EMPTIED) && user.state == RECORD_DELETED) {
 		TRY(leave_groups(op, accounts, &(struct user_info){parsed.text}, ret_removed));
 		TRY(patterns_remove_target(op, accounts, parsed.text));

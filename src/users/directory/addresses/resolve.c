@@ -13,7 +13,7 @@
 #include "users/directory/tenants/tenants.h"
 
 #define USERS_PAGE 500
-#define RESOLVED_MAX 10000 /* as in GROUP_TOO_LARGE */
+#define RESOLVED_MAX 10000 /* the number in the text of GROUP_TOO_LARGE */
 
 enum purpose { FOR_MAIL, FOR_SENDER, FOR_EXPLAINING, FOR_LOOPS };
 
@@ -35,7 +35,7 @@ struct walk {
 	struct domain rules;
 	const struct loop_check *check;
 	bool has_looped;
-	bool counts_disabled; /* otherwise FOR_SENDER leaves disabled users out */
+	bool counts_disabled; /* FOR_SENDER includes disabled users */
 	bool is_for_send_as;  /* FOR_SENDER stops at groups that forbid send-as */
 	bool is_for_members;  /* FOR_SENDER enters LDAP groups too */
 	struct writer writer;
@@ -44,13 +44,13 @@ struct walk {
 	bool is_probe, has_reached_anybody;
 
 	struct hash_map seen;          /* each name is followed once, so a stored loop ends */
-	struct account_id forwarder;   /* while a forward is followed */
+	struct account_id forwarder;   /* the user whose forward is being followed, or nil */
 	struct account_id *forwarders; /* all users whose forwards were followed */
 	size_t forwarder_count;
 	struct slice *names;
 	struct arrival *arrivals; /* parallel to `names` */
 	size_t name_count;
-	struct arrival at; /* of the name that is being followed */
+	struct arrival at; /* how the walk reached the name that is being followed */
 	bool has_dead_end; /* a name leads to no user or alias of this server */
 	struct delivery_target *targets;
 	size_t count;
@@ -76,7 +76,7 @@ static void add_target(struct walk *walk, struct delivery_target target)
 
 static struct error *add_name(struct walk *walk, struct slice name, struct arrival arrival)
 {
-	/* Each user's forward to another server is a separate message, because after a refusal the
+	/* An outside target is kept once for each user who forwards to it, because a refused
 	 * message stays with that user. */
 	arrival.forwarder = walk->forwarder;
 	arrival.is_target = walk->name_count || walk->is_probe;
@@ -242,8 +242,8 @@ static struct error *find_obstacle(struct walk *walk, struct slice name, const s
 	if (walk->purpose == FOR_LOOPS || slice_starts_with(target, ERROR_PREFIX))
 		return NULL;
 	TRY(classify(walk, name, &stored, &leaves));
-	/* The target of a leaver's forward is not probed, because nobody would read a copy in the
-	 * leaver's mailbox. */
+	/* The target of a leaver's forward is not probed, because the fallback would be a copy in
+	 * the leaver's mailbox, which nobody reads. */
 	if (!slice_starts_with(stored, OUTSIDE_PREFIX) && !user->has_left)
 		TRY(probe(walk, name, target, &reaches));
 	if (leaves && user->state == USER_DISABLED)
@@ -378,8 +378,9 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 					 .is_away = true});
 		return NULL;
 	}
-	/* Delimiters other than + also occur in names, so the whole name was tried first. An inner
-	 * server may have the whole name too. */
+	/* Strip a detail after a delimiter other than "+". Such delimiters also occur in names, so
+	 * the whole name was tried first. With an inbound route nothing is stripped, because the
+	 * inner server may have the whole name. */
 	const char *delimiters = account_config.deliver_detail ? account_config.delimiters : NULL;
 	for (size_t i = 1; delimiters && !route.len && i < local.len; i++)
 		if (strchr(delimiters, AT(local, i)))
@@ -452,7 +453,7 @@ static bool has_reached(const struct walk *walk, struct account_id account)
 	return false;
 }
 
-/* This walk has no writer, so it never starts a nested walk. */
+/* The walk has no writer, so it checks no group's policy, which would call this function again. */
 struct error *resolve_has_member(struct op *op, struct accounts *accounts, struct slice group,
 	struct account_id account, bool *ret_has)
 {
@@ -765,6 +766,6 @@ struct error *resolve_check_loop(
 		return op_fail(op, ERR_INVALID,
 			"this would create a loop: mail to " SLICE_FMT " would lead back to it",
 			SLICE_ARG(check->name));
-	/* An expansion that is too large is reported when mail arrives. */
+	/* An expansion that is too large is no loop. It is reported when mail arrives. */
 	return walk.name_count == RESOLVED_MAX ? NULL : err;
 }

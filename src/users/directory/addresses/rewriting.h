@@ -7,7 +7,8 @@
 #include "users/directory/account.h"
 
 /* Each of these edits is one compare-and-set, so concurrent edits are all kept. Adding a member
- * creates a missing alias, and removing the last member removes the alias. */
+ * creates a missing alias, and removing the last member empties the alias, as alias_empty()
+ * does. */
 MUST_CHECK struct error *alias_add_member(
 	struct op *op, struct accounts *accounts, struct slice address, struct slice target);
 /* Like alias_add_member(), but also marks the alias as a group. */

@@ -12,7 +12,7 @@ struct search {
 	struct accounts *accounts;
 	struct hash_map seen;
 	struct name_list pending; /* DNs */
-	/* If set, only the groups below this DN count with their address. */
+	/* If this DN is set, the address of a group outside it is ignored. */
 	struct slice address_base;
 };
 
@@ -188,7 +188,7 @@ struct error *ldap_group_find(struct op *op, struct accounts *accounts, struct s
 	return describe(op, accounts, record, ret_group);
 }
 
-/* `uid` may be empty. */
+/* Returns the comparisons that match a group with this member. `uid` may be empty. */
 static struct buf member_alternatives(
 	const struct search *search, struct slice dn, struct slice uid)
 {

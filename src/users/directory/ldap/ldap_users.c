@@ -73,7 +73,8 @@ struct error *ldap_match_address(
 	return count > 1 ? choose_enabled(op, accounts, name, users, count, ret_match) : NULL;
 }
 
-/* The attribute has a GeneralizedTime in UTC, whose digits sort as the times do. */
+/* Has the time in this attribute passed? The value is a GeneralizedTime in UTC, whose digits sort
+ * as the times do. */
 static bool has_passed(
 	struct op *op, struct ldap_record record, const char *attribute, uint64_t now_s)
 {

@@ -15,9 +15,10 @@
 #define CA_FILE_MAX MIB(1)
 #define LOGIN_TIMEOUT_MS 20000
 #define MASTER_TIMEOUT_MS 120000
-/* This is half of the minimum number of threads that lanes.login has by default. */
+/* Logins to the old server may take half of the fewest threads that lanes.login has by default. */
 #define LOGINS_AT_ONCE 8
-/* This time is longer than the delay of Dovecot's reply to a wrong password. */
+/* The old server counts as stalled if all slots are taken and no login has begun for this long.
+ * Dovecot delays its reply to a wrong password for a shorter time. */
 #define STALL_NS (3 * NS_PER_S)
 #define TURN_POLL_NS (10 * NS_PER_MS)
 

@@ -7,7 +7,8 @@
 #include "users/directory/account_private.h"
 
 #define HOLD_US (300 * US_PER_S)
-/* Another node's clock may be this far ahead. */
+/* A hold must have this much time left at the switch, because another node's clock may be that far
+ * ahead. */
 #define HOLD_MARGIN_US (60 * US_PER_S)
 
 static enum residence_state state_of(const struct user *user)
@@ -114,7 +115,7 @@ struct transition {
 	struct account_id account;
 	enum residence_state from, to;
 	uint64_t hold;     /* the hold that must be in force; 0: any or none */
-	uint64_t new_hold; /* for LIVES_HELD */
+	uint64_t new_hold; /* the expiry of the new hold, for LIVES_HELD */
 };
 
 static struct error *apply(struct op *op, void *row, bool found, void *context)

@@ -88,7 +88,8 @@ static struct error *end_rewriting(const struct parting *p, struct slice domain)
 	return NULL;
 }
 
-/* An alias loses its policy with its last target. */
+/* Records the command that restores the alias's policy, if it has one. The caller is about to
+ * remove the alias's last target. */
 static void note_policy(const struct parting *p, const struct alias_info *alias)
 {
 	static const char *const writers[] = {[WRITERS_ANYONE] = "anyone",

@@ -14,7 +14,7 @@
 struct edit {
 	struct slice tenant, domain;
 	bool adds;            /* true: add the domain; false: take it out */
-	uint64_t released_by; /* for the domain's row */
+	uint64_t released_by; /* short_id_of() the tenant that releases the domain, or 0 */
 	bool creates, removes;
 	struct tenant_terms terms;
 	struct account_id administrator; /* nil: no administrator changes */
@@ -271,7 +271,7 @@ static struct error *assign_domain(struct op *op, void *row, bool found, void *c
 	return NULL;
 }
 
-/* The second half of an id is random, and never 0. */
+/* Returns the second half of the tenant's id, which is random and never 0. */
 static uint64_t short_id_of(const struct tenant *tenant)
 {
 	struct reader half = reader_of(slice_from(uuid_as_slice(&tenant->id), sizeof(uint64_t)));
@@ -319,7 +319,8 @@ struct error *tenant_release_domain(
 		.released_by = features_allow(FEATURE_LEVEL_9) ? short_id_of(&stored) : 0};
 	struct error *err =
 		domain_change(op, accounts, domain, assign_domain, &edit, &(struct domain){0});
-	/* An interrupted release has left only the name in the tenant's list. */
+	/* If an earlier release of the domain was interrupted, only its name in the tenant's list
+	 * remains to be removed. */
 	if (err && err->kind == ERR_NOT_FOUND && domain_set_has(stored.domains, domain))
 		err = NULL;
 	TRY(err);

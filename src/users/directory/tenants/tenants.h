@@ -76,8 +76,8 @@ MUST_CHECK struct error *domain_is_hosted_here(
  * such tenant. */
 MUST_CHECK struct error *tenant_read(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant *ret_row);
-/* Like tenant_read(), but the record lists exactly the tenant's domains. The set is never the empty
- * text, even if it has no domain. */
+/* Like tenant_read(), but the record lists exactly the tenant's domains. A tenant without domains
+ * has one space there, because the empty text means "no restriction" (base/domain_set.h). */
 MUST_CHECK struct error *tenant_get(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant *ret_row);
 MUST_CHECK struct error *tenant_list(struct op *op, struct accounts *accounts,
