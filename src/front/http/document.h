@@ -10,7 +10,7 @@ struct http_document {
 	/* Makes the response to a POST, if the document takes one. */
 	const char *(*answer)(struct arena *arena, const void *context, struct slice body);
 	const void *context;
-	const char *location; /* if set, the response is a redirect to it */
+	const char *location; /* if set, the response is a redirect to this URL */
 };
 
 #define AUTODISCOVER_PATH "/autodiscover/autodiscover.xml"

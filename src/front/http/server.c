@@ -148,7 +148,8 @@ bool http_has_json(struct MHD_Connection *connection)
 	return slice_equal_nocase(type, SLICE("application/json"));
 }
 
-/* A proxy may add its field after one that the client has sent. */
+/* Keeps the last X-Forwarded-For field, because a proxy may add its own after one that the client
+ * has sent. */
 static enum MHD_Result keep_last_forwarded(
 	void *context, enum MHD_ValueKind kind, const char *name, const char *value)
 {

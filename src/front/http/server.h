@@ -14,8 +14,8 @@ struct http_server_options {
 	MHD_RequestCompletedCallback end;
 	void *context;
 	size_t head_bytes;                /* for the request line and the headers */
-	unsigned connections;             /* the maximum */
-	unsigned connections_per_address; /* 0: only the limit of the net applies */
+	unsigned connections;             /* the maximum number of connections */
+	unsigned connections_per_address; /* 0: only the net layer's own limit applies */
 	bool is_behind_proxies;           /* net.proxies applies */
 };
 
@@ -31,7 +31,7 @@ struct http_server {
 
 void http_server_init(struct http_server *server, const struct http_server_options *options);
 
-/* As net_listen. The server must outlive the net. */
+/* Listens on the addresses, as net_listen() does. The server must outlive `net`. */
 MUST_CHECK struct error *http_server_listen(struct op *op, struct http_server *server,
 	struct net *net, const char *addresses, bool implicit_tls);
 
@@ -44,7 +44,7 @@ void http_server_stop_accepting(struct http_server *server);
  * connections. No connection may be suspended. */
 void http_server_stop(struct http_server *server, uint64_t deadline_ns);
 
-/* Call this after the net has been freed. */
+/* Call this after net_free(). */
 void http_server_done(struct http_server *server);
 
 /* The value of a request header; it has no pointer if the header is absent. */

@@ -158,17 +158,17 @@ static struct error *finish(
 		return NULL;
 	bool may_expunge = is_uid || !(row->flags & IMAP_KEEPS_SEQUENCE);
 	TRY(imap_sync(op, imap, may_expunge));
-	/* RFC 7162 3.2: the command may have returned higher MODSEQs than those of unreported
-	 * changes. */
+	/* The command may have returned MODSEQs above those of changes that are not yet reported,
+	 * so tell the client up to which MODSEQ it is current (RFC 7162 3.2). */
 	if (imap->state == IMAP_SELECTED && imap->has_condstore &&
 		(imap->view->is_behind || imap->view->flags_reported_to))
 		imap_write_highest_modseq(imap, "Some changes are not yet reported");
 	return NULL;
 }
 
-/* NO to a FETCH tells a client that the message cannot be fetched. That is true of a message that
- * is damaged or needs too much memory, but not during an outage, which closes the session
- * instead. */
+/* Responds to a failed command. NO to a FETCH tells a client that the message cannot be fetched.
+ * That is true of a message that is damaged or needs too much memory. During an outage it is not,
+ * so the session is closed instead. */
 static void fail(struct op *op, struct imap_session *imap, const struct imap_command *row,
 	const struct imap_args *args, const struct error *err)
 {
@@ -237,7 +237,8 @@ static enum step run(struct op *op, struct imap_session *imap, struct command *c
 			command->lane = LANE_AUTH;
 		return STEP_MORE;
 	}
-	/* NO would mean "not done". Without a tagged reply the client has to resynchronise. */
+	/* If the command may have changed something, the session is closed, because NO would mean
+	 * "not done". Without a tagged response the client has to resynchronise. */
 	const bool may_write = imap->state != IMAP_NOT_AUTHED && !(row->flags & IMAP_IS_READ_ONLY);
 	const bool is_uncertain = may_write && err && err->kind == ERR_UNCERTAIN;
 	const bool may_be_done = is_uncertain || (err && renewal.has_progressed &&
@@ -321,7 +322,8 @@ static enum step execute(struct op *op, struct session *session, struct command 
 		fail(op, imap, row, args, err);
 		return imap->next_step;
 	}
-	/* A CLOSE that was sent for a read-only mailbox must not expunge. */
+	/* CLOSE skips this check: if the mailbox became writable here, a CLOSE that was sent for a
+	 * read-only mailbox would expunge. */
 	if (!(row->flags & IMAP_NO_UPDATE))
 		imap_notice_home(op, imap);
 	return run(op, imap, command, row, args);

@@ -1,4 +1,6 @@
-/* What a session does while an account's home is unreachable and a read-only copy is served. */
+/* Handles a session whose account's home is unreachable, so that a read-only copy is served. The
+ * client is told when the account is read-only and when it is writable again. The session is closed
+ * if the copy is older than what the client has already seen. */
 
 #include "base/log.h"
 #include "front/imap/imap_private.h"
@@ -65,7 +67,8 @@ const char *imap_explain_refusal(struct op *op, struct imap_session *session,
 		return NULL;
 	if (is_for_selected && session->selected.is_home_away)
 		return HOME_AWAY_TEXT;
-	/* If this read fails too, the general error text is used. */
+	/* Ask whether the home is unreachable. If that read fails too, the general error text is
+	 * used. */
 	if (!access_has_remote_homes(who) ||
 		access_is_home_away(
 			op, who, is_for_selected ? session->selected.owner : who.account, &is_away))

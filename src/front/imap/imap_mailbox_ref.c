@@ -118,7 +118,7 @@ struct error *imap_refresh_rights(struct op *op, struct imap_session *session)
 		return NULL;
 	uint16_t settable = access_settable_flags(&session->selected);
 	struct error *err = access_refresh(op, imap_principal(session), &session->selected);
-	/* imap_sync handles a deleted mailbox. */
+	/* A deleted mailbox is no error here, because imap_sync() ends the session for it. */
 	if (err && err->kind == ERR_NOT_FOUND)
 		return NULL;
 	TRY(err);

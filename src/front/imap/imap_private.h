@@ -38,14 +38,14 @@ struct imap_session {
 	/* Extensions that the client has enabled, for the rest of the session (RFC 5161). */
 	bool has_condstore, has_qresync, has_rev2, has_utf8, has_uidonly, has_metadata;
 	uint64_t metadata_reported; /* metadata changes are reported up to this MODSEQ */
-	uint64_t metadata_own;      /* the client's own change, which is not reported */
+	uint64_t metadata_own;      /* the MODSEQ of the client's own change, not to be reported */
 
 	/* The tag of an IDLE or a SASL exchange in progress. On the heap. */
 	struct slice dialog_tag;
 	void *dialog;
 	bool is_idle;
 
-	struct live_search *live;   /* searches that are kept up to date; heap */
+	struct live_search *live;   /* the searches that are kept up to date; on the heap */
 	struct imap_notify *notify; /* on the heap; NULL: updates only follow commands */
 	unsigned unwanted_events;   /* enum notify_event: suppressed for the selected mailbox */
 
@@ -107,8 +107,8 @@ MUST_CHECK struct error *imap_selected_snapshot(
  * unavailable. */
 void imap_write_home_away(struct imap_session *session);
 
-/* Makes a mailbox that was read-only for that reason writable once its home is back, and tells the
- * client. */
+/* If the selected mailbox was read-only because its home was unavailable, and the home is back,
+ * this makes the mailbox writable and tells the client. */
 void imap_notice_home(struct op *op, struct imap_session *session);
 
 /* Returns the text for a change that failed because the account's home is unavailable, or else
@@ -181,7 +181,7 @@ MUST_CHECK struct error *imap_refresh_rights(struct op *op, struct imap_session 
 /* Writes the rights as "lrs…", including the obsolete "c" and "d". */
 void imap_write_rights(struct buf *out, unsigned rights);
 
-/* "* MYRIGHTS mailbox lrs" */
+/* Writes "* MYRIGHTS mailbox lrs". */
 void imap_write_myrights(
 	struct op *op, struct imap_session *session, struct slice name, unsigned rights);
 
@@ -220,10 +220,10 @@ void imap_write_highest_modseq(struct imap_session *session, const char *why);
 
 /* ---- imap_sync.c ---- */
 
-/* "* n FETCH (", or "* uid UIDFETCH (" with UIDONLY. */
+/* Writes "* n FETCH (", or "* uid UIDFETCH (" with UIDONLY. */
 void imap_write_fetch_start(struct imap_session *session, uint32_t sequence, uint32_t uid);
 
-/* "UID 7" and "MODSEQ (42)", as FETCH has them. */
+/* These two functions write the FETCH items "UID 7" and "MODSEQ (42)". */
 void imap_write_uid(struct imap_session *session, uint32_t uid);
 void imap_write_modseq(struct imap_session *session, uint64_t modseq);
 
@@ -251,11 +251,11 @@ bool imap_sync_done(struct op *op, struct imap_session *session);
 void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *takes,
 	bool may_expunge, const struct uid_set *told);
 
-/* "FLAGS (…)" of a message in a snapshot. */
+/* Writes "FLAGS (…)" for a message in a snapshot. */
 void imap_write_flags(struct imap_session *session, const struct snapshot *snapshot,
 	const struct snapshot_message *message);
 
-/* "* n FETCH (FLAGS (…))" with UID and MODSEQ where they belong. */
+/* Writes "* n FETCH (FLAGS (…))", with UID and MODSEQ where they are required. */
 void imap_write_flag_fetch(struct imap_session *session, const struct snapshot *snapshot,
 	uint32_t sequence, const struct snapshot_message *message, bool with_uid);
 
@@ -311,8 +311,8 @@ struct imap_progress {
 
 void imap_progress_begin(struct imap_progress *progress);
 
-/* A step ends when it has used its time slice, or a progress response is due. Check that after each
- * message. */
+/* A step ends when it has used its time slice, or a progress response is due. Ask
+ * imap_progress_ends_step() after each message. */
 void imap_progress_begin_step(struct imap_progress *progress);
 bool imap_progress_ends_step(struct imap_session *session, const struct imap_progress *progress);
 

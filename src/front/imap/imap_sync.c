@@ -228,7 +228,8 @@ void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *
 {
 	struct imap_view *view = session->view;
 	struct snapshot_difference difference;
-	/* The view stays as it is, and the next imap_sync ends the session. */
+	/* If the UIDVALIDITY has changed, the view stays as it is, and the next imap_sync() ends
+	 * the session. */
 	if (is_renewed(session, takes)) {
 		view->is_behind = true;
 		snapshot_unref(takes);
@@ -246,7 +247,8 @@ void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *
 		imap_view_move(view, takes);
 		return;
 	}
-	/* Otherwise all changes wait with the expunge, because the view moves as a whole. */
+	/* An expunge must wait. The other changes wait with it, because the view moves as a whole,
+	 * unless NOTIFY with SELECTED-DELAYED asks for them now. */
 	bool tells_expunges;
 	if (imap_notify_reports_selected(session, &tells_expunges) && !tells_expunges)
 		report_all_but_expunges(op, session, takes, &difference, told);

@@ -11,13 +11,13 @@
 struct imap_view {
 	struct snapshot *shown;     /* owns a reference */
 	struct uid_set recent;      /* \Recent to this session; its ranges are on the heap */
-	uint32_t recent_reported;   /* the last RECENT response */
+	uint32_t recent_reported;   /* the number in the last RECENT response */
 	uint64_t keywords_reported; /* a hash of the keywords in the last FLAGS response */
 	bool is_behind;             /* an EXPUNGE is deferred, and usually all later changes too */
 	/* Flag changes after this MODSEQ were suppressed by NOTIFY. 0: the client has all flags of
 	 * `shown`. */
 	uint64_t flags_reported_to;
-	/* The result of SEARCH RETURN (SAVE); heap. */
+	/* The result of SEARCH RETURN (SAVE), on the heap. */
 	struct uid_range *saved;
 	size_t saved_count;
 };

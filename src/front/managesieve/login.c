@@ -60,7 +60,8 @@ static enum step take_response(struct op *op, struct session *session, struct co
 {
 	struct syntax_command response;
 	bool is_broken = managesieve_parse(op, command, &response) || response.count > 1;
-	/* "!" is not base64, so the exchange ends as malformed. */
+	/* A broken response is replaced by "!", which is not base64, so the exchange ends as
+	 * malformed. */
 	enum step step = advance(
 		op, session_state(session), is_broken ? SLICE("!") : response.words[0].text);
 	if (step == STEP_MORE)
@@ -71,7 +72,7 @@ static enum step take_response(struct op *op, struct session *session, struct co
 enum step managesieve_authenticate(
 	struct op *op, struct managesieve *client, const struct syntax_command *command)
 {
-	/* The command runs again to hash the password. */
+	/* If the exchange exists already, the command is being run again to hash the password. */
 	if (client->exchange)
 		return advance(op, client, SLICE_NONE);
 	const struct sasl_terms terms = sasl_terms_of(client->service->auth, client->session);

@@ -166,7 +166,8 @@ static enum step execute(struct op *op, struct session *session, struct command 
 	if (!parsed.count)
 		return STEP_DONE;
 	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
-		/* The framer knows a command only by the start of its line. */
+		/* The name must be at the very start of the line, because the framer has recognised
+		 * the command only there. */
 		if (!slice_equal_nocase(parsed.words[0].text, slice_from_cstr(verbs[i].name)) ||
 			parsed.words[0].text.ptr != command->line.ptr)
 			continue;

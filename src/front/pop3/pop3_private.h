@@ -18,9 +18,11 @@ struct pop3_message {
 	 * account, and its number among the maildrop's copies of that message. */
 	uint64_t first_place;
 	uint32_t copy;
-	bool is_uidl_taken;   /* a kept UIDL equals the text of `first_place` and `copy` */
-	uint32_t kept_uidl;   /* if not 0, the offset of the message's kept UIDL in `kept_uidls` */
-	struct message_id id; /* with `drops`: replaces the UID, and is the unique-id */
+	/* A UIDL kept from another server equals this message's own unique-id. */
+	bool is_uidl_taken;
+	uint32_t kept_uidl; /* if not 0, the offset of the message's kept UIDL in `kept_uidls` */
+	/* With pop3_maildrop.drops, this id replaces the UID and is the unique-id. */
+	struct message_id id;
 };
 
 /* The INBOX as of the login (RFC 1939 3: message numbers never change in a session). */

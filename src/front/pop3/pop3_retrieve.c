@@ -15,7 +15,8 @@ struct retrieval {
 	bool is_announced;
 };
 
-/* Without a mailbox, the message number stands in for the UID. */
+/* Returns the message's UID. A maildrop that is not a mailbox has no UIDs, so the message number is
+ * used instead. */
 static uint32_t uid_of(const struct pop3 *pop3, const struct pop3_message *message)
 {
 	return pop3->maildrop.drops ? (uint32_t)(message - pop3->maildrop.messages) + 1
@@ -23,7 +24,7 @@ static uint32_t uid_of(const struct pop3 *pop3, const struct pop3_message *messa
 }
 
 /* Reads the rows of *inout_count messages from `first` on. Expunged messages may be left out.
- * `inbox` is NULL without a mailbox. */
+ * `inbox` is NULL if the maildrop is not a mailbox. */
 static struct error *read_rows(struct op *op, struct pop3 *pop3, const struct snapshot *inbox,
 	const struct pop3_message *first, size_t *inout_count, struct message **ret_rows)
 {

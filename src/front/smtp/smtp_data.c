@@ -66,8 +66,8 @@ static struct error *describe_origin(
 	return NULL;
 }
 
-/* Resolves the recipients again for a stranger. At RCPT the trusted client counted as the writer,
- * and only the header shows that it is not. */
+/* Resolves the recipients again, with a stranger as the writer. At RCPT the trusted client counted
+ * as the writer, and only the header has shown that it passes on a stranger's mail. */
 static struct error *resolve_for_stranger(
 	struct op *op, const struct smtp *smtp, const struct delivery_recipient **ret_recipients)
 {

@@ -35,11 +35,11 @@ static struct frame feed_line(struct smtp_framer *framer, unsigned mode, struct 
 	size_t max = (size_t)MIN_OF(smtp_config.max_line, SMTP_LINE_MAX);
 	if (!line_framer_cut(&framer->line, input, max, &frame, &is_clean))
 		return frame;
-	/* A command may end in LF alone, unless counted bytes follow it. */
+	/* A command may end in LF alone, except BDAT, whose chunk follows it. */
 	bool has_cr = slice_find_char(frame.bytes, '\r') < frame.bytes.len;
 	frame.flags |= has_cr ? SMTP_BAD_LINE_END : 0;
 	if (mode == SMTP_MODE_LINE)
-		return frame; /* session_expect chooses its handler */
+		return frame; /* session_expect() has set the handler for this line */
 	struct slice arguments;
 	const struct smtp_verb *verb = smtp_verb_find(frame.bytes, &arguments);
 	frame.row = verb;

@@ -62,7 +62,7 @@ static void add_address(struct hop *hop, struct slice text)
 	hop->address = address;
 }
 
-/* A port may follow the brackets. */
+/* Adds the address in a word such as "[192.0.2.1]". A port may follow the brackets. */
 static void add_literal(struct hop *hop, struct slice word)
 {
 	const size_t end = slice_find_char(word, ']');
@@ -112,7 +112,8 @@ static bool read_hop(struct slice value, struct hop *ret_hop)
 	return !value.len && ret_hop->address.len && !ret_hop->is_ambiguous;
 }
 
-/* A filter on the gateway that hands mail back through sendmail adds a field without a client. */
+/* Does the Received field lack a "from" clause? A filter on the gateway that hands mail back
+ * through sendmail adds such a field. */
 static bool lacks_from_clause(struct slice value)
 {
 	struct slice token;

@@ -88,8 +88,8 @@ static inline bool smtp_counts_refusals(const struct smtp *smtp)
 }
 
 /* smtp_offers.c */
-unsigned smtp_offers(const struct smtp *smtp); /* enum smtp_offer */
-/* The EHLO lines of the extensions that need the queue. */
+unsigned smtp_offers(const struct smtp *smtp); /* returns a set of enum smtp_offer */
+/* Writes the EHLO lines of the extensions that need the queue. */
 void smtp_offer_sending(struct op *op, struct smtp *smtp);
 
 /* smtp_content.c. *ret_refusal is NULL, or the reply that refuses the message. */
@@ -117,11 +117,11 @@ enum step smtp_mail(struct op *op, struct smtp *smtp, struct command *command, s
 enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, struct slice args);
 
 /* smtp_mail_log.c. Logs the reply that was just given, if it is a refusal: for `recipient`, or else
- * for those of the envelope. `content` may be empty. */
+ * for the envelope's recipients. `content` may be empty. */
 void smtp_log_refusal(
 	struct op *op, struct smtp *smtp, struct slice recipient, struct slice content);
-/* Call this at the start of a short command. Returns true if the tenants that a refusal would
- * record are not cached, so that the command must be repeated in its lane. */
+/* Call this at the start of a command with COMMAND_IS_SHORT. Returns true if the tenants that a
+ * refusal would record are not cached, so that the command must be repeated in its lane. */
 bool smtp_log_has_to_wait(struct op *op, const struct smtp *smtp, struct slice recipient);
 
 /* smtp_data.c */

@@ -53,8 +53,8 @@ bool smtp_is_trusted(const struct smtp *smtp)
 {
 	if (smtp->kind == SMTP_SUBMISSION)
 		return session_is_signed_in(smtp->session);
-	/* A reload applies its values before it checks them, so a host may briefly be in both
-	 * lists. */
+	/* A gateway is never trusted. A reload applies its values before it checks them, so a host
+	 * may briefly be in both smtp.gateways and outbound.networks. */
 	return smtp->kind == SMTP_MX && !smtp_is_gateway(smtp) &&
 	       networks_contain(slice_from_cstr(smtp_config.networks), session_peer(smtp->session));
 }
@@ -280,7 +280,8 @@ void smtp_closed(struct op *op, struct session *session)
 	free(smtp->login);
 }
 
-/* Submission has no short commands, because checking the sender's address reads the store. */
+/* Submission clears COMMAND_IS_SHORT, so that its commands run in a lane, because checking the
+ * sender's address reads the store. */
 static struct frame submission_feed(void *framer, unsigned mode, struct slice input)
 {
 	struct frame frame = smtp_feed(framer, mode, input);

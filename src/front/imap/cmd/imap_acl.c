@@ -1,10 +1,10 @@
+/* The ACL commands (RFC 4314), and MYRIGHTS in LIST (RFC 8440). */
+
 #include "front/imap/cmd/imap_acl.h"
 
 #include "users/access/sharing.h"
 #include "format/imap/imap_string.h"
 #include "front/imap/imap_private.h"
-
-/* The ACL commands (RFC 4314), and MYRIGHTS in LIST (RFC 8440). */
 
 void imap_write_rights(struct buf *out, unsigned rights)
 {

@@ -196,7 +196,8 @@ void imap_enable_utf8(struct imap_session *session)
 	session->has_utf8 = true;
 }
 
-/* RFC 5464 4.1. MODSEQs are timestamps, so the current time selects the changes from now on. */
+/* Enables reports of metadata changes (RFC 5464 4.1). MODSEQs are timestamps, so starting at the
+ * current time selects the changes from now on. */
 void imap_enable_metadata(struct imap_session *session)
 {
 	if (!session->has_metadata)

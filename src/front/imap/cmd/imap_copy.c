@@ -158,7 +158,8 @@ IMAP_HANDLER(imap_move)
 	}
 	if (result.count)
 		report_modseq(op, session);
-	/* NO would tell the client that no message has moved. */
+	/* A partial move counts as uncertain, because NO would tell the client that no message has
+	 * moved. */
 	if (err && result.count)
 		return error_reclassify(err, ERR_UNCERTAIN);
 	TRY(note_quota(args, err));

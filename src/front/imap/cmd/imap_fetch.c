@@ -165,8 +165,8 @@ static struct error *set_seen(struct op *op, struct imap_session *session,
 	/* The flag was certainly not set. Return the message anyway, because it can be read. */
 	if (err && err->kind == ERR_UNAVAILABLE)
 		return NULL;
-	/* A cut between data centres has just begun. If the flag was set, a later update reports
-	 * it. */
+	/* With remote homes, these errors suggest that a cut between data centres has just begun.
+	 * Return the message anyway. If the flag was set, a later update reports it. */
 	if (err && has_remote_homes && (err->kind == ERR_TIMEOUT || err->kind == ERR_UNCERTAIN))
 		return NULL;
 	TRY(err);

@@ -84,7 +84,7 @@ struct fetch_message {
 	uint32_t sequence;
 	const struct message *row; /* NULL if no item needs it */
 	bool seen_changed;         /* this command set \Seen, so FLAGS is reported */
-	bool may_leave_backlog;    /* the caller has further steps: imap_backlog.h */
+	bool may_leave_backlog;    /* later steps may send the rest of a literal (imap_backlog.h) */
 	/* Result: BINARY failed because the part's transfer encoding is unknown. */
 	bool has_unknown_encoding;
 };

@@ -25,7 +25,7 @@ struct content {
 	bool has_header, has_bytes;
 	struct slice header, bytes;
 	const struct mime_part *root;
-	struct part_map map; /* of a large message */
+	struct part_map map; /* where the parts of a large message are */
 	uint64_t written;    /* bytes of the response, those still to be read included */
 };
 

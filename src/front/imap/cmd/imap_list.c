@@ -43,10 +43,11 @@ struct list_request {
 	struct slice patterns[PATTERNS_MAX];
 	size_t pattern_count;
 	size_t pattern_bytes;
-	bool has_empty_pattern; /* before the reference is prepended */
+	bool has_empty_pattern; /* a pattern was empty before the reference was prepended */
 	struct imap_status_items status;
 	struct imap_words metadata_names;
-	struct access_metadata metadata; /* the user's; read only if it is asked for */
+	/* The user's own entries; read only if the request asks for them. */
+	struct access_metadata metadata;
 };
 
 /* A candidate for the response: a mailbox, or a subscribed name without one. */
@@ -56,12 +57,13 @@ struct entry {
 	const struct access_metadata *metadata; /* the account's metadata, if requested */
 	const struct access_mailbox *access;    /* set if `mailbox` is */
 	bool is_root;   /* only a level of the hierarchy: a namespace, a user, a deleted parent */
-	bool is_hidden; /* such a level in another account; shown only if no child is shown */
+	bool is_hidden; /* an `is_root` level in another account; shown only if no child is shown */
 	bool has_children;
 	bool is_subscribed;
 	bool is_matched;  /* a pattern matches the name */
-	bool is_selected; /* by the selection options; else listed only for its children */
-	bool has_matched_child, has_unmatched_child; /* among its selected descendants */
+	bool is_selected; /* the selection options select it; else listed only for its children */
+	/* Whether a pattern matches, or does not match, some selected descendant. */
+	bool has_matched_child, has_unmatched_child;
 };
 
 struct entries {
@@ -208,8 +210,8 @@ static void note_path(struct entries *entries, size_t at)
 		hash_map_put(&entries->by_path, entries->items[at].path, (void *)(at + 1));
 }
 
-/* Limits the missing parents, because a client could subscribe to names with a huge number of
- * them. */
+/* Limits the missing parents of subscribed names, because a client could subscribe to names with a
+ * huge number of levels. */
 #define LOST_PARENTS_MAX 10000
 
 struct collecting {
@@ -433,7 +435,8 @@ static struct error *collect_all(struct op *op, struct collecting *c)
 		entry->metadata = &c->request->metadata;
 		entry->access = &access[i];
 		entry->is_subscribed = list.items[i].is_subscribed;
-		/* INBOX is the first mailbox of the list. */
+		/* With an INBOX prefix, all other mailboxes are children of INBOX, which is first
+		 * in the list. */
 		entry->has_children |= naming_config.has_inbox_prefix && !i && list.count > 1;
 	}
 	/* Another user's unreachable home must neither fail the listing nor hide folders from it.

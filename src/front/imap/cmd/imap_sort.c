@@ -48,7 +48,7 @@ static void write_ordered(struct buf *out, const struct sort_command *sorting)
 	}
 }
 
-/* RFC 6203 6 */
+/* Writes the RELEVANCY scores in sort order (RFC 6203 6). */
 static void write_scores(struct buf *out, const struct sort_command *sorting)
 {
 	buf_append(out, SLICE(" RELEVANCY ("));

@@ -293,7 +293,8 @@ IMAP_HANDLER(imap_store)
 	struct error *err = try_untouched(op, session, &request.change, &result);
 	if (err && uid_set_is_empty(&result.changed))
 		return err;
-	/* The first change is committed, so succeed, and report the rest as MODIFIED. */
+	/* The retry has failed, but the first change is committed. So the command succeeds, and
+	 * reports the remaining messages as MODIFIED. */
 	if (err)
 		log_warn(op, "imap-store-left", FIELD_ERROR(op, err));
 	if (!uid_set_is_empty(&result.modified))

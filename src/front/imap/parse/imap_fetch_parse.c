@@ -172,7 +172,8 @@ static struct error *take_item(struct op *op, struct imap_args *args, struct fet
 		*item = (struct fetch_item){.kind = name->kind, .label = name->name};
 		item->section.text = name->text;
 		note_item(request, name);
-		/* RFC 8970 3.1. Any other list that follows holds the command's modifiers. */
+		/* PREVIEW may be followed by "(LAZY)" (RFC 8970 3.1). Any other list that follows
+		 * holds the command's modifiers. */
 		if (name->kind == FETCH_PREVIEW)
 			item->is_lazy = imap_take_list_of(args, SLICE("LAZY"));
 		if (name->kind == FETCH_SNIPPET && !imap_take_list_of(args, SLICE("FUZZY")))

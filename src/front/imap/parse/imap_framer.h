@@ -19,8 +19,8 @@ enum imap_mode {
 
 struct imap_limits {
 	uint64_t line_bytes;    /* limits a line, and a whole command's text */
-	uint64_t message_bytes; /* an APPEND's literal */
-	uint64_t append_bytes;  /* all literals of an APPEND */
+	uint64_t message_bytes; /* limits one literal of an APPEND */
+	uint64_t append_bytes;  /* limits all literals of an APPEND together */
 };
 extern struct imap_limits imap_limits;
 
@@ -40,9 +40,9 @@ struct imap_framer {
 	bool has_arguments; /* the command's name is followed by an argument */
 	bool may_append;    /* a login has been attempted, so APPEND's literals are accepted */
 	bool into_body;
-	uint64_t text_bytes;   /* the text of this command so far */
-	uint64_t literal_left; /* bytes */
-	uint64_t body_bytes;   /* the bodies of this command so far */
+	uint64_t text_bytes;   /* the size of this command's text so far */
+	uint64_t literal_left; /* the bytes of the current literal that are still to come */
+	uint64_t body_bytes;   /* the size of this command's bodies so far */
 	unsigned body_count;
 	const struct imap_command *row;
 	unsigned flags;

@@ -24,7 +24,7 @@ enum argument {
 	TAKES_LOWER_BOUND,
 	TAKES_UPPER_BOUND,
 	TAKES_MODSEQ,
-	TAKES_KEY, /* from here on, the arguments are keys */
+	TAKES_KEY, /* this and the later kinds take search keys as operands */
 	TAKES_TWO_KEYS,
 	TAKES_FUZZY_KEY,
 };
@@ -180,8 +180,8 @@ static struct error *take_bound(
 	struct uid_range range =
 		is_upper ? (struct uid_range){1, uid - 1} : (struct uid_range){uid + 1, UINT32_MAX};
 	*ret_sequence = (struct imap_sequence){0};
-	/* The range is empty below 1 or above the highest UID. It must not be stored, because 0
-	 * means `*`. */
+	/* "UIDBEFORE 1" and "UIDAFTER 4294967295" match nothing. Their range has a 0, and must not
+	 * be stored, because 0 means `*`. */
 	if (!range.first || !range.last)
 		return NULL;
 	ret_sequence->ranges = ARENA_NEW(&op->arena, struct uid_range);
@@ -236,7 +236,7 @@ static struct error *take_argument(struct op *op, struct imap_args *args,
 struct open_key {
 	struct open_key *outer;
 	struct search_node *node; /* a group and FUZZY are SEARCH_AND */
-	unsigned operands;        /* still to come; 0: a group, which ends at its ")" */
+	unsigned operands;        /* the operands still to come; 0: a group, ended by ")" */
 	bool is_fuzzy;            /* the keys inside are fuzzy (RFC 6203 3) */
 	size_t height;            /* of the tree below the node */
 };

@@ -89,7 +89,8 @@ static bool is_in_large_message(const struct jmap_blob *blob)
 	return blob->message && blob->message->size >= PART_MAP_FROM;
 }
 
-/* Follows the first step of the id, if it has one. */
+/* Makes the download for a stored message or, if the blob id names a MIME part, for the part that
+ * the id's first step selects. */
 static struct error *find_download(
 	struct jmap_call *call, const struct jmap_blob *blob, struct download *ret_download)
 {

@@ -3,8 +3,8 @@
 #include "front/jmap/blob/blob.h"
 #include "front/jmap/message/methods.h"
 
-/* One call copies at most this many times the maximum upload size, which bounds its work. The
- * oldest uploads are displaced anyway. */
+/* One call copies at most this many times the maximum upload size, which bounds its work. Further
+ * copies would only displace the user's oldest uploads. */
 #define COPIED_UPLOADS_MAX 10
 
 static struct error *copy_content(struct jmap_call *call, const struct jmap_blob *blob,

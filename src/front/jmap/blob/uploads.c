@@ -13,7 +13,8 @@
 #include "storage/schema/upload.h"
 
 #define UPLOADS_MAX 1000 /* per user */
-/* Uploads that arrive at the same time do not see each other, and can exceed the limit. */
+/* A scan reads more rows than UPLOADS_MAX, because simultaneous uploads do not see each other and
+ * can exceed that limit. */
 #define SCAN_MAX (UPLOADS_MAX + 100)
 #define DAY_MS UINT64_C(86400000)
 

@@ -13,10 +13,10 @@ struct jmap_call {
 	const struct jmap_user *user;
 	struct jmap_request *request;
 	struct account_id account; /* from accountId, which has been checked */
-	json_t *arguments;         /* result references are resolved */
+	json_t *arguments;         /* with the result references already resolved */
 	json_t *result;            /* filled by the method; already has accountId */
-	/* ifInState, until the call has changed something. A setter that can make its commit
-	 * depend on it fails with stateMismatch. */
+	/* The argument ifInState, until the call has changed something. A setter that can make its
+	 * commit conditional on this state does so, and fails with stateMismatch. */
 	const char *if_in_state;
 	uint64_t mail_commits; /* commits by this call; see jmap_has_only_own_commits() */
 	/* The last error that jmap_fail() made, and its JMAP form. */

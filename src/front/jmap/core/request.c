@@ -160,7 +160,8 @@ static struct error *run_method(struct jmap_call *call, const char *name, bool i
 	return method->run(call);
 }
 
-/* Nothing in the arena outlives a call. */
+/* Runs one method call, adds its response, and returns whether it succeeded. Everything that the
+ * call allocates in the arena is released afterwards. */
 static bool run_call(
 	const struct jmap_call *first, const json_t *invocation, json_t *call_id, bool is_implicit)
 {

@@ -139,7 +139,8 @@ static struct error *update_one(struct setting_run *run, const char *id, json_t 
 	return NULL;
 }
 
-/* If *ret_is_done is false, the objects must be tried one by one. */
+/* Tries to change all objects in one call of `all`. If *ret_is_done is false, the objects must be
+ * tried one by one. */
 static struct error *try_all(struct setting_run *run,
 	struct error *(*all)(struct jmap_call *, void *, json_t *), json_t *objects, size_t count,
 	bool *ret_is_done)

@@ -27,7 +27,7 @@ struct exchange;
 struct route {
 	const char *method;
 	const char *path;
-	size_t parts; /* the segments that follow the path */
+	size_t parts; /* the number of URL segments that follow `path` */
 	/* Runs on the HTTP thread before the login, and may refuse the request. May be NULL. */
 	void (*check)(struct exchange *exchange);
 	/* Runs in `lane` once the whole body has arrived, and sets the response unless it fails. */
@@ -54,12 +54,12 @@ struct exchange {
 	const struct route *route;
 	const struct http_document *posted_to; /* set instead of a route; needs no login */
 	struct buf posted;
-	struct slice parts[EXCHANGE_PARTS_MAX]; /* decoded */
+	struct slice parts[EXCHANGE_PARTS_MAX]; /* the decoded URL segments after the path */
 	struct peer_address peer;
 	bool is_tls;
 	bool is_http_1_0;
 	const char *allowed_origin; /* for CORS; NULL: none */
-	bool is_foreign_page;       /* only "*" allows the page's origin */
+	bool is_foreign_page;       /* the page's origin is allowed only by the wildcard "*" */
 	struct credentials credentials;
 	struct jmap_user user;
 	uint64_t login_expires_us; /* 0: never */

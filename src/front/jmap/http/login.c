@@ -28,7 +28,8 @@ static struct credentials find_credentials(struct exchange *exchange)
 		return (struct credentials){CREDENTIALS_TICKET, .secret = ticket};
 	struct credentials offered = parse_subprotocols(
 		&exchange->arena, http_header(exchange->connection, "Sec-WebSocket-Protocol"));
-	/* CORS does not cover WebSockets, and the browser may have added a remembered password. */
+	/* Basic credentials from a page of another origin are ignored. CORS does not cover
+	 * WebSockets, and the browser may have added a remembered password. */
 	bool is_ambient = exchange->is_foreign_page && of_header.kind == CREDENTIALS_BASIC;
 	return offered.kind || is_ambient ? offered : of_header;
 }

@@ -9,7 +9,8 @@ static struct error *serve_session(struct op *op, struct exchange *exchange)
 {
 	json_t *session;
 	struct jmap_user user = exchange->user;
-	/* Creating the key needs a majority of all replicas. Only Web Push has to wait for that. */
+	/* Creating the VAPID key needs a majority of all replicas. Only Web Push needs the key, so
+	 * after a temporary error the session is served without it. */
 	struct error *err = jmap_pusher_key(op, exchange->server->service->pusher, &user.push_key);
 	if (err && !error_is_temporary(err))
 		return err;

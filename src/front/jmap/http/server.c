@@ -30,7 +30,7 @@ METRIC_HISTOGRAM(work_time, "jmap_http_work_seconds",
 
 /* ---- In lanes ---- */
 
-/* The exchange belongs to the HTTP thread afterwards. */
+/* Resumes the connection, which hands the exchange back to the HTTP thread. */
 static void resume(struct exchange *exchange)
 {
 	struct http_work *work = exchange->server->work;
@@ -211,7 +211,8 @@ static struct exchange *new_exchange(
 	return exchange;
 }
 
-/* A response that is queued in this first call closes the connection, and the body is not read. */
+/* Handles the library's first call for a request. A response that is queued in this call closes the
+ * connection, and the body is not read. */
 static enum MHD_Result begin(
 	struct exchange *exchange, const char *method, const char *url, const char *version)
 {
@@ -255,7 +256,9 @@ static enum MHD_Result begin_body(struct exchange *exchange)
 	return MHD_YES;
 }
 
-/* The library cannot respond in the middle of a chunked body, so some excess is discarded. */
+/* Takes a piece of the body. The library cannot respond in the middle of a chunked body, so an
+ * oversized body is read and discarded up to twice the limit. Beyond that, the connection is
+ * closed. */
 static enum MHD_Result take_body(struct exchange *exchange, struct slice bytes)
 {
 	exchange->body_bytes += bytes.len;

@@ -116,7 +116,7 @@ char *jmap_session_url(const char *server_name)
 	else if (jmap_config.listen_tls)
 		buf_printf(&url, "https://%s" SLICE_FMT, server_name,
 			SLICE_ARG(slice_from(first, (size_t)(port - first.ptr))));
-	else /* only loopback clients can log in */
+	else /* without TLS, only loopback clients can log in */
 		buf_printf(&url, "http://localhost" SLICE_FMT,
 			SLICE_ARG(slice_from(first, (size_t)(port - first.ptr))));
 	buf_append(&url, SLICE("/jmap/session\0"));

@@ -128,7 +128,8 @@ static struct error *revoke_and_disconnect(
 	return err;
 }
 
-/* The context says whether the caller is the owner. */
+/* Revokes a delegation. `context` points to a bool that is true if the user is the account's owner,
+ * and false if the user is the delegate. */
 static struct error *destroy(struct jmap_call *call, void *context, const char *id)
 {
 	const bool *is_owner = context;

@@ -126,7 +126,8 @@ static struct error *add_change(
 		       : NULL;
 }
 
-/* The removals come first, so that a name in another spelling is granted again. */
+/* Adds the changes that replace the whole ACL by `wanted`. The removals come first, so that a
+ * grantee whom `wanted` names in another spelling ends up with the rights. */
 static struct error *add_replacement(
 	struct jmap_call *call, const struct jmap_mailbox *mailbox, json_t *changes, json_t *wanted)
 {

@@ -191,7 +191,8 @@ static bool order_by_cost(struct jmap_filter *node)
 	return lists[1] != NULL;
 }
 
-/* An OR or a NOT counts as a condition, since even an empty one changes the result. */
+/* Finds a folder that every match must be in. Each OR and NOT is also counted as a condition,
+ * because even an empty one changes the result. */
 static void find_folder(struct email_filter *f, const struct jmap_filter *node)
 {
 	const struct condition_value *value = node->compiled;

@@ -77,8 +77,8 @@ static void add_step(
 	uid_set_add(&plan->uids[at], copy->uid);
 }
 
-/* The plan holds only while the copies that it saw are there. Otherwise two requests could each
- * remove one of the last two. */
+/* Finds the Email, and makes the commit require that its copies still exist. Otherwise two requests
+ * could each remove one of the last two copies. */
 static struct error *find_email(
 	struct email_plan *plan, const char *id, const struct catalog_message **ret_message)
 {

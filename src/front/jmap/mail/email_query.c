@@ -67,7 +67,7 @@ struct page {
 	const struct catalog_message *messages[QUERY_PAGE_SIZE];
 	enum certainty matches[QUERY_PAGE_SIZE];
 	size_t count;
-	size_t rejected; /* on all pages so far */
+	size_t rejected; /* the candidates that did not match, on all pages so far */
 	bool collapses;
 	uint64_t mark; /* marks the threads that have a result */
 };

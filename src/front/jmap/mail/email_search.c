@@ -151,7 +151,8 @@ static struct error *get_search(struct email_search *all, const struct email_tex
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-/* Content outlives its last copy, so it can be read wherever the message has gone. */
+/* Matches the text against the message's content. The content outlives the message's last copy, so
+ * it can be read even if the message has been moved or expunged. */
 static struct error *match_content(const struct jmap_call *call, const struct email_text *text,
 	const struct catalog_copy *copy, bool *ret_matches)
 {

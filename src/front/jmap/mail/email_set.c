@@ -33,7 +33,8 @@ static struct error *plan_transaction(struct jmap_call *call, planner plan, void
 	return plan(call, catalog, context, transaction);
 }
 
-/* A step that adds no message can exceed only the limit on a folder's keywords. */
+/* Turns a limit error into tooManyKeywords if no step adds a message, because only the limit on a
+ * folder's keywords can then have been exceeded. */
 static struct error *explain_limit(
 	struct jmap_call *call, const struct mail_transaction *transaction, struct error *err)
 {

@@ -215,7 +215,8 @@ struct error *jmap_mailbox_query(struct jmap_call *call)
 	return jmap_query_reply(call, &window, &results);
 }
 
-/* In a tree, a Mailbox moves with its ancestors. */
+/* May the Mailbox's position in the results have changed? With sortAsTree or filterAsTree, a change
+ * of an ancestor counts too. */
 static bool may_have_moved(
 	const struct mailbox_query *q, const struct jmap_mailbox *mailbox, struct change_list all)
 {

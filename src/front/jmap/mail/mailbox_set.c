@@ -143,7 +143,8 @@ static struct error *read_properties(struct edit *e)
 
 /* ---- Committing ---- */
 
-/* After the first commit, a failure leaves the Mailbox partly changed. */
+/* Records the result of one commit. A failure after an earlier commit leaves the Mailbox partly
+ * changed, and so becomes ERR_UNCERTAIN. */
 static struct error *committed(struct edit *e, struct error *err)
 {
 	struct op *op = e->call->op;

@@ -1,4 +1,7 @@
-/* Builds Mailbox objects, and answers Mailbox/get. */
+/* Builds Mailbox objects, and answers Mailbox/get. The folder list, the rights and the sort order
+ * come from the mail store, and the counts and the state come from the catalog. IMAP allows what
+ * JMAP does not: folders whose parent was deleted, and several folders with one special use. So a
+ * Mailbox's parent is its nearest listed ancestor, and each role goes to one folder. */
 
 #include "front/jmap/mail/mailboxes.h"
 
@@ -14,7 +17,8 @@
 #include "mail/store/folders/special_use.h"
 #include "users/access/whole_account.h"
 
-/* A folder with several special uses has the first of them as its role. */
+/* The JMAP role for each special use. A folder with several special uses gets the first of their
+ * roles, in this order, that no older folder takes. */
 static const struct {
 	uint32_t use;
 	const char *role;
@@ -52,7 +56,7 @@ const struct jmap_mailbox *jmap_mailbox_find(const struct jmap_mailboxes *list, 
 	return NULL;
 }
 
-/* The length of the parent's path; 0 at the top. */
+/* Returns the length of the parent's path, or 0 for a top-level folder. */
 static size_t parent_length(struct slice path)
 {
 	const char *slash = memrchr(path.ptr, '/', path.len);
@@ -74,7 +78,8 @@ static void link_parents(struct jmap_mailboxes *list)
 	hash_map_done(&by_path);
 }
 
-/* IMAP lets several folders have one special use, but a role is unique: the oldest gets it. */
+/* Gives each role to the oldest folder that has its special use and no role yet. IMAP lets several
+ * folders have one special use, but a JMAP role must be unique. */
 static void assign_roles(struct jmap_mailboxes *list)
 {
 	for (size_t k = 0; k < ARRAY_SIZE(roles); k++) {
@@ -98,8 +103,8 @@ static const char *role_of(const struct jmap_mailbox *mailbox)
 	return mailbox->access.is_inbox ? "inbox" : NULL;
 }
 
-/* For the owner, the name includes the names of deleted parents, which keeps the names of siblings
- * distinct. */
+/* Returns the Mailbox's name, normally the last part of its path. For the owner, the name also
+ * includes deleted parents, as in "deleted/child", so that siblings keep distinct names. */
 static struct slice name_of(const struct jmap_mailbox *mailbox, bool is_own)
 {
 	const struct slice path = mailbox->status.path;
@@ -201,8 +206,10 @@ static int add_to_digest(const char *text, size_t size, void *digest)
 	return 0;
 }
 
-/* Another user's rights and subscriptions have no history in the catalog, so the state's basis
- * covers them: when they change, the client reads the Mailboxes again. */
+/* Returns the Mailbox state. In another user's account, a hash of all Mailbox objects is mixed into
+ * `basis`, because the catalog has no history of this user's rights and subscriptions. When they
+ * change, the old state no longer compares with the new one, and the client reads all Mailboxes
+ * again. */
 static struct catalog_state state_of(
 	const struct jmap_call *call, const struct jmap_mailboxes *list, struct catalog_state state)
 {
@@ -262,8 +269,8 @@ struct error *jmap_mailboxes_read_chosen(
 	return NULL;
 }
 
-/* This applies only to the owner, because another user's state covers the list of Mailboxes
- * itself. */
+/* Only the account's owner needs this check. For any other user, the state includes a hash of the
+ * Mailbox list, so no listed Mailbox is newer than the state. */
 bool jmap_mailbox_is_newer(const struct jmap_call *call, const struct jmap_mailbox *mailbox,
 	struct catalog_state state)
 {
@@ -271,7 +278,8 @@ bool jmap_mailbox_is_newer(const struct jmap_call *call, const struct jmap_mailb
 	       mailbox->status.created_modseq > state.modseq;
 }
 
-/* After a delivery or a move, a client asks for one or two Mailboxes. */
+/* Chooses the folders that Mailbox/get must read. After a delivery or a move, a client asks for
+ * only one or two ids, and the whole list is then not needed. */
 static struct mailbox_choice choose_by_ids(const json_t *ids)
 {
 	struct mailbox_choice choice = {.is_near = true};

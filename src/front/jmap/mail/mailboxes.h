@@ -17,7 +17,7 @@ struct jmap_mailbox {
 	const struct jmap_mailbox *parent;
 	bool lacks_direct_parent;
 	uint32_t use;   /* the special use from which the role comes */
-	json_t *object; /* without counts */
+	json_t *object; /* the Mailbox object, at first without its counts */
 };
 
 struct jmap_mailboxes {
@@ -30,21 +30,23 @@ struct jmap_mailboxes {
 void jmap_mailboxes_done(struct jmap_mailboxes *list);
 #define AUTO_MAILBOXES __attribute__((cleanup(jmap_mailboxes_done))) struct jmap_mailboxes
 
-/* The list must be zeroed, or from an earlier call, whose objects are released. */
+/* Reads all Mailboxes, without their counts. *ret_list must be zeroed, or be the result of an
+ * earlier call, whose objects are then released. */
 MUST_CHECK struct error *jmap_mailboxes_read(
 	struct jmap_call *call, struct jmap_mailboxes *ret_list);
 
 /* Returns NULL if the list has no such Mailbox. */
 const struct jmap_mailbox *jmap_mailbox_find(const struct jmap_mailboxes *list, const char *id);
 
-/* Reads the list after the catalog, so that nothing in it is older than the state, and adds the
- * counts. The caller must close the catalog even if this fails. In another user's account, `choice`
- * is ignored, because the state covers the whole list. */
+/* Opens the catalog, reads the Mailboxes and adds their counts. The list is read after the catalog,
+ * so that nothing in it is older than *ret_state. The caller must close the catalog even if this
+ * fails. In another user's account, `choice` is ignored, because the state covers the whole
+ * list. */
 MUST_CHECK struct error *jmap_mailboxes_open(struct jmap_call *call, struct mailbox_choice choice,
 	struct catalog **ret_catalog, struct jmap_mailboxes *ret_list,
 	struct catalog_state *ret_state);
 
-/* Reads only the chosen Mailboxes. They have their counts if the choice has a subject. */
+/* Reads only the chosen Mailboxes. They get their counts only if choice.subject is set. */
 MUST_CHECK struct error *jmap_mailboxes_read_chosen(
 	struct jmap_call *call, struct mailbox_choice choice, struct jmap_mailboxes *ret_list);
 
@@ -57,7 +59,7 @@ bool jmap_mailbox_is_newer(const struct jmap_call *call, const struct jmap_mailb
 MUST_CHECK struct error *jmap_mailbox_state(
 	struct jmap_call *call, void *context, const char **ret_state);
 
-/* The special use for a role; 0 if there is none. */
+/* Returns the special use for a role, or 0 if there is none. */
 uint32_t jmap_role_use(struct slice role);
 
 struct slice jmap_subscription_name(

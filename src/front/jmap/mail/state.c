@@ -36,8 +36,8 @@ static bool take_number(struct slice *rest, uint64_t *ret_number)
 	return slice_split(rest, '_', &part) && slice_parse_u64(part, ret_number);
 }
 
-/* This applies only to the owner. For another user, the log would also count commits in folders
- * that are not shared. */
+/* For any user but the account's owner the result is false, because the log would also count
+ * commits in folders that are not shared. */
 bool jmap_has_only_own_commits(struct jmap_call *call, const char *old_state, const char *new_state)
 {
 	struct slice before = slice_from_cstr(old_state), after = slice_from_cstr(new_state);

@@ -177,7 +177,8 @@ static size_t open_tag_start(struct slice html)
 	return start;
 }
 
-/* The text must be longer than `most`. */
+/* Cuts the text to at most `most` bytes, without splitting a character or an HTML tag. The text
+ * must be longer than `most`. */
 static struct slice truncated(struct slice text, size_t most, bool is_html)
 {
 	text = slice_truncate_utf8(text, most);

@@ -124,7 +124,8 @@ static bool is_fit_for_smtp(struct slice bytes)
 	return !slice_ends_with(bytes, SLICE("\r")) && has_proper_lines(bytes);
 }
 
-/* RFC 2046 forbids encoding an attached message, so that is the last resort. */
+/* Writes Content-Transfer-Encoding and the body. RFC 2046 forbids encoding an attached message, so
+ * it gets base64 only if SMTP could not carry it otherwise. */
 static void write_bytes(
 	struct buf *out, struct arena *scratch, struct slice type, struct slice bytes)
 {

@@ -9,8 +9,8 @@
 #include "format/compose.h"
 #include "format/text/charset.h"
 
-#define NAME_BYTES_MAX 800 /* fits MIME_PARAMETERS_MAX pieces */
-#define PIECE_BYTES 18     /* gives at most 54 encoded characters */
+#define NAME_BYTES_MAX 800 /* so that a name has at most MIME_PARAMETERS_MAX pieces */
+#define PIECE_BYTES 18     /* one RFC 2231 piece of a name: at most 54 characters when encoded */
 #define QUOTED_BYTES_MAX 200
 #define TOKEN_BYTES_MAX 127
 
@@ -184,7 +184,8 @@ static bool is_leaf_type(struct slice type)
 	       !slice_starts_with_nocase(type, SLICE("multipart/"));
 }
 
-/* A value of another JSON type, or of several lines, is not from Email/get and is refused later. */
+/* Is the property a one-line string that `fits` rejects? A value of another JSON type, or of
+ * several lines, cannot come from Email/get, so it is not repaired but refused later. */
 static bool is_unfit(const json_t *part, const char *name, bool (*fits)(struct slice text))
 {
 	struct slice text = json_slice(json_object_get(part, name));

@@ -9,7 +9,8 @@
 #include "format/date.h"
 #include "format/text/encoded_word.h"
 
-#define PARSED_BYTES_MAX MIB(1) /* per field; only the Raw form has the rest */
+/* Only this much of a field is parsed. The Raw form has the whole field. */
+#define PARSED_BYTES_MAX MIB(1)
 
 json_t *rendered_text(struct rendering *r, struct slice text)
 {
@@ -69,7 +70,8 @@ static bool is_plain(struct slice text)
 	return true;
 }
 
-/* Unlike search, this decodes only the words that stand alone and have a known charset. */
+/* Unlike the decoder for searches, this decodes only the encoded words that stand alone and have a
+ * known charset. */
 struct slice header_text(struct arena *arena, struct slice value)
 {
 	struct slice text = slice_from(value, skip_while(value, 0, true)), normal;

@@ -20,7 +20,8 @@ static bool is_readable(const struct readable *readable, struct mailbox_id id)
 	return false;
 }
 
-/* A message that leaves a readable folder in the same commit has only moved. */
+/* Does the log entry add a message to a readable folder? A message that leaves a readable folder in
+ * the same commit has only moved, and does not count. */
 static struct error *adds_mail(
 	struct op *op, const struct readable *readable, struct slice entry, bool *ret_adds)
 {
@@ -39,7 +40,8 @@ static struct error *adds_mail(
 	return log.err;
 }
 
-/* A state is "MODSEQ_basis": front/jmap/mail/state.h. */
+/* Reads the MODSEQs of two states, each of the form "MODSEQ_basis" (front/jmap/mail/state.h).
+ * Returns false if the states cannot be compared. */
 static bool find_span(
 	struct slice before, struct slice now, uint64_t *ret_since, uint64_t *ret_until)
 {

@@ -189,7 +189,8 @@ static struct error *find(struct jmap_call *call, const char *id, struct subscri
 	return jmap_fail(call, "notFound", "no such subscription");
 }
 
-/* Changes are reported from the moment of verification. */
+/* Checks the verification code. The current states are then stored as sent, so that only later
+ * changes are reported. */
 static struct error *verify(struct jmap_call *call, struct subscription *subscription, json_t *code)
 {
 	struct slice given = json_slice(code);

@@ -48,7 +48,8 @@ struct jmap_pusher {
 	/* The lock guards the following members. */
 	struct hash_map jobs[JOB_KINDS]; /* by account */
 	struct due_queue queue;
-	struct hash_map creations; /* a uint64_t by user, since creations_ns */
+	/* By user: the number of subscriptions created since creations_ns, as a uint64_t. */
+	struct hash_map creations;
 	uint64_t creations_ns;
 };
 

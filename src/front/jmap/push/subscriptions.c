@@ -6,7 +6,8 @@
 
 #define USERS_PAGE 1000
 
-/* Subscription rows sort before the rows of their sent states. */
+/* Decodes one row into `all`. Subscription rows sort before the rows of their sent states, so a
+ * sent state finds its subscription in `all` already. */
 static struct error *take_row(struct op *op, const struct engine_row *row, struct account_id user,
 	struct subscription *all, size_t *inout_count)
 {
@@ -51,8 +52,8 @@ struct error *subscriptions_read(struct op *op, struct engine *engine, struct ac
 	return NULL;
 }
 
-/* Versions count up from the time of creation, so a delete, whose version is based on the current
- * time, wins. */
+/* Writes one row. Versions count up by one from the subscription's time of creation, so they stay
+ * below that of a concurrent delete, which is based on the current time. */
 static struct error *put(struct op *op, struct engine *engine,
 	const struct subscription *subscription, enum push_row_kind kind, struct slice value,
 	uint64_t *inout_version)
@@ -83,7 +84,9 @@ struct error *subscription_save_sent(struct op *op, struct engine *engine,
 		&subscription->sent_version);
 }
 
-/* Ids are not used again, so a delete may be far ahead of every clock and every update. */
+/* Returns the version for a delete: one second beyond both the current time and `version`, the
+ * newest version that was read. The delete therefore wins over a concurrent put(). A version in the
+ * future hides no later subscription, because ids are not reused. */
 static uint64_t delete_version(uint64_t version)
 {
 	return MAX_OF(clock_realtime_us(), version) + US_PER_S;

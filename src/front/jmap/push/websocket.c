@@ -153,7 +153,7 @@ static struct jmap_reply run_request(
 	return reply;
 }
 
-/* A reply without a body is not sent. */
+/* Runs one message from the client. If the result has no body, nothing is sent. */
 static struct jmap_reply dispatch(struct op *op, struct session *session, json_t *message)
 {
 	struct websocket *socket = session_state(session);

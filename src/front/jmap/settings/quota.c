@@ -11,7 +11,8 @@ enum { OCTETS, COUNT, RESOURCES };
 /* The resource names are also the ids of the Quota objects. */
 static const char *const resource_names[RESOURCES] = {"octets", "count"};
 
-/* Both are 0 if the resource has no limit, and therefore no Quota object. */
+/* The usage of one resource. Both members are 0 if the resource has no limit, and therefore no
+ * Quota object. */
 struct usage {
 	uint64_t used, limit;
 };
@@ -54,7 +55,8 @@ static struct error *read_usage(struct jmap_call *call, struct usage *ret_usage)
 	return NULL;
 }
 
-/* Both quotas are for Emails only (RFC 9425 4.1). */
+/* Both Quota objects concern only Emails, so they are visible only to a request that uses the mail
+ * capability (RFC 9425 4.1). */
 static bool is_visible(const struct jmap_call *call)
 {
 	return jmap_is_using(call, "urn:ietf:params:jmap:mail");

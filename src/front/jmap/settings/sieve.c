@@ -103,7 +103,8 @@ static struct error *read_blob(
 	return err;
 }
 
-/* Uploads are copied, so the script gets a blob id of its own. */
+/* Reads the script's source from the blob that the client names. The source is copied, so the
+ * script gets a blob id of its own, which goes into `report`. */
 static struct error *read_source(
 	struct jmap_call *call, const json_t *object, json_t *report, struct slice *ret_source)
 {

@@ -89,7 +89,8 @@ static struct error *as_property(struct jmap_call *call, const char *property, s
 	return err;
 }
 
-/* The server sets undoStatus, but clients send the one that they expect. */
+/* Checks the properties of a new EmailSubmission. The server sets undoStatus, but "pending" and
+ * "final" are tolerated, because clients send the value that they expect. */
 static struct error *check_new(struct jmap_call *call, json_t *object)
 {
 	const json_t *undo = jmap_member(object, "undoStatus");

@@ -1,4 +1,9 @@
-/* MDN/send and MDN/parse (RFC 9007). */
+/* MDN/send and MDN/parse (RFC 9007), which send and read message disposition notifications (read
+ * receipts). MDN/send composes each MDN from the original Email, and submits it to the addresses in
+ * Disposition-Notification-To. The call must also set the keyword $mdnsent through
+ * onSuccessUpdateEmail, and an Email that has the keyword gets no second MDN. MDN/parse finds the
+ * original Email by its Message-ID among the account's recent submissions. users/identity/mdn.c has
+ * the format itself. */
 
 #include "users/access/whole_account.h"
 #include "users/identity/mdn.h"
@@ -48,7 +53,7 @@ static void put_unless_empty(struct jmap_call *call, const char *name, json_t *v
 
 struct sending {
 	struct identity identity;
-	json_t *emails; /* as jmap_on_success_apply() takes them */
+	json_t *emails; /* the Email's id for each sent MDN, for jmap_on_success_apply() */
 	/* The following members describe the MDN that is being sent. */
 	const char *reference; /* "#" and its creation id */
 	json_t *object, *report;
@@ -108,7 +113,9 @@ static struct error *read_mdn(struct jmap_call *call, json_t *object, struct mdn
 	return read_extensions(call, jmap_member(object, "extensionFields"), mdn);
 }
 
-/* The client may leave out the address type. */
+/* Sets finalRecipient to the form "rfc822; ADDRESS", and checks that the user may send as that
+ * address. The client may leave out the address type, or the whole value, which then is the
+ * identity's address. */
 static struct error *settle_final_recipient(
 	struct jmap_call *call, const struct identity *identity, struct mdn *mdn)
 {
@@ -175,7 +182,7 @@ static struct error *find_recipients(struct jmap_call *call, struct slice origin
 				 "The Email has no valid Disposition-Notification-To field");
 }
 
-/* The envelope sender is empty (RFC 8098 3). */
+/* Composes and submits one MDN. Its envelope sender is empty (RFC 8098 3). */
 static struct error *send_one(struct jmap_call *call, void *context)
 {
 	struct sending *sending = context;
@@ -228,8 +235,9 @@ static struct error *read_send_arguments(
 		       : err;
 }
 
-/* A failure of the store is reported for its MDN alone, so that the Emails of the MDNs already sent
- * get their keyword. If the failure is uncertain, its type is serverPartialFail. */
+/* Implements MDN/send. A failure of the store is reported only for the MDN that it hits, so that
+ * the Emails of the MDNs already sent still get their keyword. An uncertain failure has the type
+ * serverPartialFail. */
 static struct error *send_all(struct jmap_call *call)
 {
 	struct sending sending = {.emails = jmap_keep(call, json_object())};
@@ -256,7 +264,8 @@ static struct error *send_all(struct jmap_call *call)
 
 /* ---- MDN/parse ---- */
 
-/* Null unless exactly one Email was submitted with this Message-ID recently. */
+/* Returns the id of the Email that was recently submitted with the Message-ID in `field`, or JSON
+ * null unless there is exactly one such Email. */
 static json_t *find_original(const struct submission_list *submissions, struct slice field)
 {
 	struct slice message_id = message_id_next(&field);
