@@ -38,10 +38,11 @@ bool part_output_wait(struct part_output *output);
 struct indexer {
 	struct part_output *output;
 	struct arena arena;
-	struct buf known;         /* an array of struct known_chunk, sorted by key */
-	struct hash_map added;    /* the ids of the other content that has been added */
-	struct buf elsewhere;     /* like `known`, the chunks from indexer_leave_out() */
-	struct hash_map pack_use; /* pack id -> uint64_t */
+	struct buf known;      /* an array of struct known_chunk, sorted by key */
+	struct hash_map added; /* the ids of added content that is not in `known` */
+	/* Like `known`, but for the chunks that indexer_leave_out() excludes. */
+	struct buf elsewhere;
+	struct hash_map pack_use; /* pack id -> uint64_t, the bytes that the entry uses */
 	struct buf index, rows, partition;
 	size_t partition_start; /* the offset in `rows` at which the current partition starts */
 	const struct backup_entry *earlier; /* the earlier entry given to indexer_sink() */

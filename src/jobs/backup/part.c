@@ -35,9 +35,11 @@ struct backup_part {
 	const struct backup_run *run;
 	uint32_t number;
 	bool is_loaded, is_done;
-	bool has_future_base; /* the base run's clock was ahead, so it left out mail in the vault */
-	struct hash_map base; /* id -> struct backup_entry of the base run */
-	struct hash_map to_read; /* id -> struct backup_pack */
+	/* The base run's clock was ahead, so that run may have left out vault mail as expired. No
+	 * account then counts as unchanged. */
+	bool has_future_base;
+	struct hash_map base;    /* id -> struct backup_entry of the base run */
+	struct hash_map to_read; /* the packs to verify: id -> struct backup_pack */
 	struct hash_map damaged; /* the ids of the damaged packs */
 	size_t segment_count;
 	struct buf cursor;
@@ -293,8 +295,8 @@ static struct error *record_result(
 		op, mail_store_engine(source->mails), account, is_blocked);
 }
 
-/* Without the tables or the list of accounts, a restore lacks new users and queued mail. Returns
- * `err`, the result of reading them. */
+/* Defers all incoming mail if the tables or the list of accounts are damaged, because a restore
+ * would then lack new users and queued mail. Returns `err`, the result of reading them. */
 static struct error *defer_all_if_damaged(
 	struct op *op, const struct backup_part *part, struct error *err)
 {
@@ -313,7 +315,8 @@ bool backup_parts_cover_server(struct arena *arena, const struct run_manifest *m
 			slice_starts_with(manifest->problems[i], slice_from_cstr(unlisted)))
 			return false;
 
-	/* If the list of problems was truncated, either problem may be among those left out. */
+	/* If the list of problems was truncated, the answer is no, because one of those two
+	 * problems may have been left out. */
 	return manifest->problem_count >= manifest->run.totals.problems;
 }
 
@@ -478,8 +481,8 @@ static struct error *copy_page(struct op *op, struct backup_part *part)
 	struct error *err = engine_partitions(engine, op, &account_table,
 		buf_as_slice(&part->cursor), PAGE, &partitions, &listed);
 	err = defer_all_if_damaged(op, part, err);
-	/* This works only for the embedded store, which lists accounts in the order of their
-	 * ids. */
+	/* The fallback to the base run's accounts works only for the embedded store, which lists
+	 * accounts in the order of their ids. */
 	if (err && err->kind == ERR_CORRUPT && part->base.count && !engine->is_shared)
 		return copy_known_accounts(op, part, err);
 	TRY(err);
@@ -488,7 +491,8 @@ static struct error *copy_page(struct op *op, struct backup_part *part)
 		if (account_of_partition(partitions[i], &accounts[count]) &&
 			is_own(part, accounts[count].uuid))
 			own[count++] = partitions[i];
-	/* If one head cannot be read, each account is tried by itself. */
+	/* If the batch read of the heads fails, the MODSEQs become 0, so that each account is read
+	 * by itself. */
 	if (count && commit_stored_modseqs(op, mail_store_commit(mails), accounts, count, modseqs))
 		memset(modseqs, 0, sizeof(modseqs));
 	for (size_t i = 0; i < count; i++) {

@@ -11,7 +11,8 @@
 
 #define DAY_S 86400
 #define NUMBER_DIGITS 8
-/* The run that leads back to the former release is kept until it is this old. */
+/* The last runs in an older format are kept until they are this old, so that a downgrade stays
+ * possible. */
 #define WAY_BACK_US (UINT64_C(30) * DAY_S * US_PER_S)
 /* After this many refused removals in a row, the destination is assumed to allow none. */
 #define REFUSALS_MAX 20
@@ -54,7 +55,8 @@ static bool *choose_kept(struct arena *arena, struct run_list runs)
 	return is_kept;
 }
 
-/* An older release refuses the runs of a newer format, so it can restore only these. */
+/* Keeps the last run and the last complete run of the older format, because an older release cannot
+ * restore runs of a newer format. */
 static void keep_way_back(struct run_list former, bool *is_kept)
 {
 	const struct run_name *ways[] = {
@@ -131,7 +133,7 @@ static struct error *apply_rule(struct op *op, struct pruning *pruning)
 {
 	const struct run_list own = pruning->survey->own;
 	struct run_list readable = {ARENA_ARRAY(&op->arena, struct run_name, own.count + 1), 0};
-	struct run_list former = readable; /* those before the first run of the newest format */
+	struct run_list former = readable; /* the runs before the first one in the newest format */
 	uint32_t newest_format = 0;
 	if (!clock_is_trusted()) {
 		pruning->report->refused = "the clock has jumped; see holdfastctl health";

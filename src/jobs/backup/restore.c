@@ -50,8 +50,6 @@ bool restore_wait_to_retry(
 
 /* ---- The mark of an incomplete restore ---- */
 
-/* An outage is no error here, because a node must be able to start while its cluster has no
- * quorum. */
 struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *engine)
 {
 	AUTO_OP(read, "restore mark");
@@ -146,7 +144,7 @@ static struct error *write_partition(struct op *op, struct unpacking *u)
 		.mutation_count = u->partition.count};
 	struct error *err =
 		u->partition.items->key.len
-			? NULL /* its static row was damaged, as the run has reported */
+			? NULL /* the static row was damaged, which has been reported */
 			: engine_cas(mail_store_engine(u->target->mails), op, &cas, &current);
 	arena_done(&u->arena);
 	arena_init(&u->arena);
@@ -160,8 +158,8 @@ static struct error *take_row(struct op *op, struct unpacking *u, const struct b
 	TRY(backup_row_mutation(op, stored, &row));
 	if (u->account)
 		return image_writer_add(op, u->account, &row, &u->rows);
-	/* The row's partition is computed again, because the data centre may have another name
-	 * here. */
+	/* A row about a released content store gets a new partition key, because the key has the
+	 * data centre's name, which may differ here. */
 	if (row.table == &restore_mark_table)
 		row.partition = store_released_partition(op, mail_store_engine(u->target->mails));
 	if (row.table->kind == TABLE_PLAIN) {
@@ -201,7 +199,8 @@ static struct error *put_object(struct op *op, void *context, size_t index)
 	const struct blob_id id = {content->id};
 	struct slice stored;
 	struct error *err = blob_put_copy(u->target->stored, op, id, content->bytes, NULL);
-	/* The bucket may still have the object, encrypted again since the run. */
+	/* The bucket may still have the object, encrypted with a newer key than in the backup. That
+	 * is no error if the content is the same. */
 	if (err && err->kind == ERR_CORRUPT &&
 		!blob_read(u->target->stored, op, id, 0, UINT64_MAX, &stored) &&
 		blob_forms_agree(op, id, stored, content->bytes))

@@ -1,5 +1,8 @@
-/* Matches the messages of an account in a backup with those of a live account by their original
- * message ids, and appends those that have no match. */
+/* Restores one account's mail from a backup run into a running server. The saved messages are
+ * matched with those of the live account by their original message ids, and those without a match
+ * are appended in batches, so the restore can be repeated. A damaged live message is replaced, and
+ * purged mail is left out unless the request asks for it. If the run lacks mail, the report names
+ * an older run that has it. */
 
 #include "jobs/backup/restore_account.h"
 
@@ -60,8 +63,9 @@ struct restoring {
 	struct arena arena;
 	struct saved_account saved;
 	struct hash_map selected; /* the ids of the saved messages in the selected folders */
-	struct hash_map live;     /* message id, and origin -> struct live_copy */
-	struct hash_map sound;    /* the ids and origins of the undamaged live messages */
+	/* A message's id, or the id that it was restored from -> struct live_copy. */
+	struct hash_map live;
+	struct hash_map sound; /* the ids and origins of the undamaged live messages */
 	struct batch batch;
 };
 
@@ -361,7 +365,8 @@ static void batch_clear(struct batch *batch)
 	batch->reserved = 0;
 }
 
-/* Fills the batch from *inout_next on. A message for which no memory can be reserved goes alone. */
+/* Fills the batch with the messages from *inout_next on. A message for which no memory can be
+ * reserved gets a batch of its own. */
 static struct error *gather(struct op *op, struct restoring *r, size_t *inout_next)
 {
 	struct batch *batch = &r->batch;
@@ -631,7 +636,8 @@ static struct error *search_run(struct op *op, struct restoring *r, const struct
 }
 
 /* Searches older runs, because a run that was made after the loss lacks the mail too. *ret_advice
- * names the newest one that has more, or is NULL. A run that cannot be read is skipped. */
+ * names the newest run that has mail which the user still lacks, or is NULL. A run that cannot be
+ * read is skipped. */
 static struct error *search_older(struct op *op, struct restoring *r, uint32_t number,
 	struct uuid account, const char **ret_advice)
 {

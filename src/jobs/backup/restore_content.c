@@ -70,7 +70,8 @@ static struct error *restore_blob(struct op *op, const struct repairing *r, stru
 	struct slice stored = SLICE_NONE, renewed = SLICE_NONE;
 	bool was_written;
 	TRY(read_saved(op, r, id, &stored));
-	/* The run may be from before a key was retired. */
+	/* The content is encrypted again, because the backup may have it under a key that has since
+	 * been retired. */
 	if (row_cipher_is_on())
 		TRY(blob_reencrypt_value(op, id, stored, &renewed));
 	return blob_ensure_copy(
@@ -99,8 +100,8 @@ static struct error *restore_deleted(
 	if (!backup_error_is_damage(err) || suspect_refusal(err))
 		return suspect_refusal(err) ? NULL : err;
 
-	/* An empty read-ahead cursor hides the vault's cursor, whose content was read before the
-	 * repair. */
+	/* This empty read-ahead replaces that of the vault's walk, which would return the content
+	 * as it was before the repair. */
 	READ_AHEAD(empty, r->server->mails, AHEAD_FOR_JOB);
 	for (size_t i = 0; i < ARRAY_SIZE(ids) && backup_error_is_damage(err); i++) {
 		err = restore_blob(op, r, ids[i]);

@@ -5,8 +5,8 @@
 #include "mail/store/documents/documents.h"
 #include "jobs/backup/restore_tenant.h"
 
-/* A user who is created again has a new account. This document has the id of the old one, so that
- * the restore can be repeated. */
+/* The name of a document in the new account of a user whom a restore has created again. The
+ * document has the id of the saved account, so that a repeated restore recognises the user. */
 #define PREDECESSOR SLICE("restored-from")
 
 /* Finds the account of the user with this address. *ret_account is nil if there is no such user. */

@@ -38,6 +38,7 @@ MUST_CHECK struct error *scrub_entry(struct op *op, struct backup_store *store,
 	const struct backup_entry *entry, const struct hash_map *packs,
 	struct chunk_visitor visitor);
 
-/* Returns a time such that all of the run's data from before that time has been read back since, or
- * 0 if there is no such time. */
+/* Returns the earliest time at which one of the run's packs was last read back, or else written.
+ * Returns 0 if the run still uses a pack from its oldest source run that has never been read
+ * back. */
 uint64_t scrub_read_in_full_us(const struct run_manifest *manifest);

@@ -14,7 +14,8 @@ struct backup_config {
 	uint64_t keep_last, keep_daily, keep_weekly, keep_monthly;
 	uint64_t pack_bytes;
 	bool is_required, is_read_only, reads_versions, extends_locks;
-	bool is_extension_set; /* otherwise extends_locks is a default, which needs no locks */
+	/* backup.s3_extend_locks is set explicitly, so a bucket without Object Lock is an error. */
+	bool is_extension_set;
 };
 
 extern struct backup_config backup_config;

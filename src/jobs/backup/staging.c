@@ -21,7 +21,8 @@ struct error *backup_staging_create(struct op *op, struct uuid id)
 {
 	TRY(disk_require_room(op, NULL, 0));
 	TRY(file_make_folder(op, parent(&op->arena)));
-	/* The server owns every folder, so it can remove what root leaves in them. */
+	/* The server creates all folders itself, so that it owns them and can remove the files that
+	 * holdfastctl writes there as root. */
 	return backup_directory_prepare(op, backup_staging_path(&op->arena, id));
 }
 

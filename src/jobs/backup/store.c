@@ -34,7 +34,8 @@ struct backup_store {
 	struct hash_map unreadable;    /* the names of the objects whose reads kept failing */
 };
 
-/* Rows are read decrypted. So a backup without a key of its own is encrypted with the content's. */
+/* A backup without a key of its own is encrypted with the content keys if the store's rows are
+ * encrypted, because the rows reach the backup decrypted. */
 static void choose_keys(struct backup_store *store)
 {
 	store->encrypting = !store->keys.count && row_cipher_is_on()
@@ -344,7 +345,8 @@ struct error *backup_store_unseal(struct op *op, const struct backup_store *stor
 	const struct seal_span span = seal_span_of(&header, 0, header.size);
 	struct error *err = seal_open(op, &store->keys, (struct blob_id){key}, &header, &span,
 		slice_from(sealed, span.from), ret_plain);
-	/* The two files may have different keys of the same name. */
+	/* The content keys are tried too, because backup.key_file and content.key_file may have
+	 * different keys of the same name. */
 	const struct seal_keys *content_keys = keyring_keys(&content_keyring);
 	if (err && seal_keys_find(content_keys, header.key_id))
 		err = seal_open(op, content_keys, (struct blob_id){key}, &header, &span,

@@ -39,7 +39,7 @@ static bool is_on_own_disk(void)
 	return backup_config.directory && !disk_is_that_of_data(backup_config.directory);
 }
 
-/* A damaged row counts as missing. */
+/* Reads the stored record of one destination. A missing or damaged row gives a zeroed record. */
 static struct error *read_state(struct op *op, struct engine *engine, struct slice partition,
 	struct backup_state *ret_state, uint64_t *ret_version)
 {
@@ -54,7 +54,8 @@ static struct error *read_state(struct op *op, struct engine *engine, struct sli
 	return NULL;
 }
 
-/* A damaged record of a disk counts as missing. */
+/* Returns the record of each disk that has been used at the destination, beginning with `stored`
+ * itself. Damaged records are skipped. */
 static struct backup_disks disks_of(struct op *op, const struct backup_state *stored)
 {
 	struct backup_disks disks = {0};
@@ -101,8 +102,9 @@ static struct error *write_state(struct op *op, struct engine *engine, struct sl
 
 struct error *backup_record_restored(struct op *op, struct engine *engine, struct uuid run)
 {
-	/* The restored store has the same installation id, but not the clone detection tokens that
-	 * it wrote earlier. The counter jump keeps those from being taken for a clone's. */
+	/* The restored store has the same installation id, but does not know the clone detection
+	 * tokens that it wrote to the bucket after the backup. The counter jump keeps those tokens
+	 * from being taken for a clone's (docs/design/copies.md). */
 	TRY(clone_state_request_counter_jump(op, engine));
 	return write_state(op, engine, BACKUP_RESTORED, &(struct backup_state){.last_run = run},
 		rows_version_above(0));
@@ -128,8 +130,8 @@ struct error *backup_survey_save(
 
 /* ---- Other destinations ---- */
 
-/* A summary of the records of all destinations. All are read, because a backup may have been moved
- * from one destination to another. */
+/* What the stored records of all destinations say together. The other destinations matter, because
+ * a backup may have been moved from one destination to another. */
 struct records {
 	bool have_newest; /* some record names the newest run at this destination */
 	/* The last run begun in this data centre; nil: no run is recorded. */
@@ -177,8 +179,9 @@ static void mark_own_runs(struct backup_survey *survey)
 		runs.items[i].is_own = run_ids_contain(survey->state.runs, runs.items[i].id);
 }
 
-/* A damaged record is not replaced, because runs that are listed only in it would then seem to
- * come from a clone. */
+/* Returns true if the record that names the last begun run may replace this destination's record. A
+ * damaged record is never replaced, because the runs that only it listed would then seem to come
+ * from a clone. */
 static bool may_use_latest_record(const struct backup_survey *survey, const struct records *records)
 {
 	const bool is_damaged = survey->version && !survey->state.runs.len;
@@ -270,8 +273,9 @@ static struct error *adopt_newest(struct op *op, struct backup_store *store, str
 	return NULL;
 }
 
-/* Packs without a manifest are our own first run, or else a backup that is still being written or
- * copied here. */
+/* Checks a destination that has no manifest. Packs there are accepted only if they belong to our
+ * own unfinished first run. Any others may be a backup that is still being written or copied, so
+ * the survey gets a refusal. */
 static struct error *require_empty(struct op *op, struct backup_store *store, struct engine *engine,
 	struct backup_survey *survey)
 {
@@ -318,7 +322,9 @@ static struct error *take_over(struct op *op, struct backup_store *store, struct
 
 /* ---- Clones and rollbacks ---- */
 
-/* A run that cannot be read proves nothing, and stays foreign. */
+/* Sets survey->later_run if the newest run has this installation's id although this store has not
+ * recorded it. That indicates a clone or a rollback. An unreadable run is treated as another
+ * installation's. */
 static struct error *find_later_run(struct op *op, struct backup_store *store,
 	struct engine *engine, const struct records *records, struct backup_survey *survey)
 {
@@ -331,8 +337,8 @@ static struct error *find_later_run(struct op *op, struct backup_store *store,
 	TRY(is_from_this_installation(op, engine, &manifest.run, &is_ours));
 	const bool began_last = uuid_compare(newest->id, records->last_begun) > 0;
 
-	/* A clone has the same backup schedule. Its run may have begun just before one of ours,
-	 * which then could not finish. */
+	/* A run that began before our last attempt can be a clone's too. A clone has the same
+	 * schedule, so its run may have begun just before ours, and kept ours from finishing. */
 	const bool overlaps =
 		!records->have_newest && uuid_compare(newest->id, survey->state.last_run) > 0;
 	if (!is_ours || !(began_last || overlaps))
@@ -413,7 +419,9 @@ static void apply_clone_state(
 	const char *refusal = clone_state_stops_backups(arena, &survey->clone_state, destination);
 	if (refusal && !is_unused(survey)) {
 		survey->refusal = refusal;
-		survey->later_run = NULL; /* a known copy expects the original's runs */
+		/* A store that is known to be a copy expects to find unrecorded runs, which the
+		 * original has written. */
+		survey->later_run = NULL;
 	}
 }
 
@@ -439,7 +447,8 @@ static struct error *explain_newest(struct op *op, struct backup_store *store,
 	struct records records;
 	TRY(read_records(op, engine, newest->id, &records));
 
-	/* A backup that was moved here from another destination keeps that destination's record. */
+	/* If the last run of another destination is here, the backup was moved, and that
+	 * destination's record applies. */
 	if (may_use_latest_record(survey, &records) &&
 		runs_find(survey->runs, records.latest.last_run))
 		use_latest_record(survey, &records);
@@ -452,9 +461,9 @@ static struct error *explain_newest(struct op *op, struct backup_store *store,
 	return find_later_run(op, store, engine, &records, survey);
 }
 
-/* Returns the record that names the newest run at the destination, or else the record that was
- * written last. A copy of the store always gets the latter, because the other records are inherited
- * and belong to disks of the original. */
+/* Returns the record of the disk that is now at the destination. That is the record which names the
+ * newest listed run, or else the one that was written last. A copy of the store always gets the
+ * latter, because its other records describe the disks of the original. */
 static const struct backup_state *find_disk(const struct backup_survey *survey)
 {
 	const struct backup_disks disks = survey->disks;
@@ -478,7 +487,8 @@ static struct error *compare(struct op *op, struct backup_store *store, struct e
 	if (newest && is_unknown(survey, newest))
 		return explain_newest(op, store, engine, newest, survey);
 
-	/* The directory below a mount point may still have runs from before the disk was added. */
+	/* An unmounted disk is detected by its file system, because the directory below the mount
+	 * point may still have runs from before the disk was added. */
 	const bool is_unmounted = survey->disks.items->is_on_own_disk && !is_on_own_disk() &&
 				  !runs_find(runs, survey->disks.items->last_run);
 	if (has_finished_one && (is_unmounted || !runs_find(runs, state->last_run)))

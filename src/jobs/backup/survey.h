@@ -1,8 +1,9 @@
 #pragma once
 
-/* Compares the destination with the installation's record of its runs. Only recorded runs count as
- * its own, because a snapshot of the server has the same installation id. Releases before feature
- * level 3 recorded no runs, so the first survey adopts their destination. */
+/* A survey compares the runs at the backup's destination with those that the store has recorded.
+ * Only a recorded run counts as the store's own. The installation id is not enough, because a
+ * snapshot of the server has the same id. Releases before feature level 3 recorded no runs, so the
+ * first survey accepts all runs of the same installation. */
 
 #include "jobs/backup/runs.h"
 #include "storage/schema/backup.h"
@@ -12,7 +13,9 @@
 
 struct backup_survey {
 	struct run_list runs, own;
-	struct backup_state state; /* the record for the disk that is now at the destination */
+	/* The record of the disk that is now at the destination. Several disks may take turns at
+	 * one path. */
+	struct backup_state state;
 	struct backup_disks {
 		struct backup_state *items; /* the record that was written last comes first */
 		size_t count;
@@ -22,15 +25,19 @@ struct backup_survey {
 	const char *refusal;
 	uint64_t version; /* the row version of the stored state */
 
-	/* See docs/design/copies.md. Each pointer below is NULL if it does not apply. */
+	/* The members below concern copies of the store; see docs/design/copies.md. `later_run` is
+	 * a run of this installation that this store has not recorded. Each pointer is NULL if it
+	 * does not apply. */
 	struct clone_state clone_state;
 	const struct run_name *later_run;
-	const char *conflict;      /* the finding about a clone's conflict marker */
+	/* The health finding if a clone has left a conflict marker on one of our runs. */
+	const char *conflict;
 	const char *stops_pruning; /* why the clone state or a conflict marker stops pruning */
-	/* The destination has the original's backup, which a take-over would continue. */
+	/* The destination has the backup of the store that this one was copied or restored from. A
+	 * take-over would continue that backup. */
 	bool awaits_take_over;
-	/* The later run began after every recorded run. One that only overlaps an unfinished run is
-	 * no evidence of a rollback. */
+	/* `later_run` began after every recorded run, so this store may have been rolled back. It
+	 * is false if `later_run` only overlapped an unfinished run. */
 	bool later_run_suggests_rollback;
 };
 
@@ -47,11 +54,12 @@ MUST_CHECK struct error *backup_survey_to_write(struct op *op, struct backup_sto
 MUST_CHECK struct error *backup_survey_destination(
 	struct op *op, struct engine *engine, struct backup_survey *ret_survey);
 
-/* Reads only the installation's record, so an error is never the destination's. */
+/* Checks that the store's record of the destination can be read. It does not access the
+ * destination, so any error comes from the store. */
 MUST_CHECK struct error *backup_survey_check_record(struct op *op, struct engine *engine);
 
-/* Stores the state. The installation's runs are recorded as those that the survey found to be its
- * own, plus `begun` unless that is nil. Only the backup task may call it. */
+/* Stores survey->state. Its list of runs becomes survey->own, plus the run `begun` unless that is
+ * nil. Only the backup task may call this function. */
 MUST_CHECK struct error *backup_survey_save(
 	struct op *op, struct engine *engine, struct backup_survey *survey, struct uuid begun);
 
@@ -60,11 +68,12 @@ MUST_CHECK struct error *backup_survey_save(
 MUST_CHECK struct error *backup_record_restored(
 	struct op *op, struct engine *engine, struct uuid run);
 
-/* Records a later run as known, and leaves a conflict marker for the store that wrote it. */
+/* If the survey has a `later_run`, records that in the clone state, and leaves a conflict marker at
+ * the destination for the store that wrote that run. */
 MUST_CHECK struct error *backup_survey_mark_conflict(struct op *op, struct backup_store *store,
 	struct engine *engine, const struct backup_survey *survey);
 
-/* Called before a run. If this store is a copy, a destination that is empty or taken over becomes
- * its own. */
+/* Call this before a run. If the destination is unused or is being taken over, the function records
+ * that this store may write there even if it is a copy. */
 MUST_CHECK struct error *backup_survey_claim(
 	struct op *op, struct engine *engine, const struct backup_survey *survey, bool takes_over);

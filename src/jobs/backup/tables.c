@@ -20,7 +20,8 @@
 #define TRIES 60
 
 /* The tables with the policy BACKUP_WITH_CONTENT, in the order in which mail passes through them.
- * Rows of other tables that refer to these are written earlier, and so are backed up later. */
+ * They are copied before the other tables. A row that refers to their mail is written before the
+ * mail, so the backup has that row for all mail that it has. */
 static const struct table *const with_mail[] = {
 	&repository_mail_table, &queue_mail_table, &maildrop_message_table};
 

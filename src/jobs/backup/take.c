@@ -225,7 +225,8 @@ static struct error *add_base_weights(struct op *op, struct joining *joining)
 			base.packs[i].read_us = MAX_OF(base.packs[i].read_us, verdict.at_us);
 		add_weight(joining, &base.packs[i]);
 	}
-	/* The packs that this run has read are intact at their present size. */
+	/* The packs that this run has read back get a new read time. Their recorded size is
+	 * cleared, so that list_pack() takes it from the listing. */
 	struct reader ids = reader_of(joining->run.packs_to_read);
 	for (uint64_t id = reader_u64(&ids); !ids.failed; id = reader_u64(&ids)) {
 		pack_of(joining, id)->read_us = uuid_made_at_us(joining->run.id);

@@ -11,13 +11,16 @@
 
 struct copy_end {
 	struct engine *engine;
-	struct blob_store *content; /* below every layer that writes rows or changes bytes */
+	/* The lowest layer, which neither writes rows nor changes bytes. */
+	struct blob_store *content;
 };
 
 enum copy_step {
-	COPY_DESCRIBE, /* returns the change log's id and round, and the store's needs as lines */
-	COPY_BEGIN,    /* begins the change log */
-	COPY_SCAN, /* returns the page at `position`, which is empty at the start and at the end */
+	/* Returns the change log's id and round, and the store's needs (store_record.h), one on
+	 * each line. */
+	COPY_DESCRIBE,
+	COPY_BEGIN, /* begins the change log */
+	COPY_SCAN,  /* returns the page at `position`, which is empty at the start and at the end */
 	/* Returns a page of changes. The request's `position` confirms the previous page, and the
 	 * reply's is empty if there are no changes. */
 	COPY_CHANGES,
@@ -30,14 +33,14 @@ enum copy_step {
 /* A request, and then its reply. */
 struct copy_message {
 	uint8_t step;
-	struct uuid id; /* nil: the source cannot change, and keeps no log */
+	struct uuid id; /* the change log's id; nil: the source cannot change, and keeps no log */
 	uint64_t round;
 	struct slice position;
 	/* Backup records: rows, whole CAS partitions, content and problems. A row without a value
 	 * is deleted; one of the blob table stands for removed content. */
 	struct slice page;
 	uint8_t is_full;     /* more changes were waiting */
-	uint64_t partitions; /* how many a scan has begun; a blob counts as one partition */
+	uint64_t partitions; /* the partitions that a scan has begun; a blob counts as one */
 };
 
 extern const struct row_type copy_message_row;

@@ -1,8 +1,8 @@
 /* A copy scans the source twice: the first pass writes, and the second verifies. If the source
- * keeps a change log, its changes are applied meanwhile, so it can go on serving. The proof then
- * reads the messages' content with the new settings, as a server would. A mark in the target
- * records the position after each page, so that a repetition can continue. A switch retires the
- * source before it removes that mark, so the two stores can never both serve. */
+ * keeps a change log, its changes are applied meanwhile, so it can go on serving. A last stage, the
+ * proof, reads the messages' content with the new settings, as a server would. A mark in the target
+ * records the position after each page, so that a repeated command can continue. A switch retires
+ * the source before it removes that mark, so the two stores can never both serve. */
 
 #include "jobs/copy/procedure.h"
 
@@ -150,7 +150,8 @@ static struct error *require_unused(
 	return err;
 }
 
-/* An import may serve beside its source, so no later copy may take its bucket over. */
+/* Marks the target's bucket as the target's. A later copy of the same source may take the bucket
+ * over, except from an import, because an imported store may serve beside its source. */
 static struct error *claim_bucket(struct op *op, struct run *run)
 {
 	struct copy_message source = {.step = COPY_IDENTIFY};
@@ -211,7 +212,8 @@ static struct error *find_finished_switch(struct op *op, struct copy *copy)
 	return NULL;
 }
 
-/* A copy continues only if neither side can have lost or missed a change since. */
+/* Continues an earlier copy if neither the source nor the target can have lost or missed a change
+ * since, and otherwise begins a new one. */
 static struct error *begin(struct op *op, struct run *run)
 {
 	struct copy *copy = run->copy;
@@ -229,7 +231,8 @@ static struct error *begin(struct op *op, struct run *run)
 	if (copy->was_switched)
 		return NULL;
 
-	/* A store that was retired for another target must not open a second one. */
+	/* A retired source is matched by the id of the copy that retired it, so that no second
+	 * target can be put into service from it. */
 	const struct uuid id =
 		copy->is_logged && copy->state.stage != STORE_RETIRED ? source.id : copy->state.id;
 	if (copy->goal == COPY_IMPORT || copy->has_lost_commits || !is_same || uuid_is_nil(id) ||
@@ -277,7 +280,8 @@ static struct error *copy_from_source(struct op *op, void *context, struct blob_
 			return error_is_outage(err) ? err : error_reclassify(err, ERR_INVALID);
 	}
 
-	/* Mail whose key was given up earlier is as unreadable with the old settings. */
+	/* Content that the old settings cannot decrypt either is reported as damaged, because its
+	 * key was lost before the copy. */
 	struct error *err = blob_decrypt_value(copy->source_keys, op, id, bytes, &bytes);
 	return err ? error_reclassify(err, ERR_CORRUPT) : NULL;
 }
@@ -498,7 +502,8 @@ static struct error *switch_over(struct op *op, struct run *run)
 	copy->host->announce(copy, "Opening the new store.");
 	for (int tries = 1;; tries++, clock_sleep_ns(NS_PER_S)) {
 		struct error *err = store_set_origin(op, copy->target.engine, run->mark.run_id);
-		/* The target may have written tokens before the copy replaced its clone state. */
+		/* The counter jump keeps the clone detection tokens that the target wrote before
+		 * the copy from being taken for a clone's. */
 		err = err ? err : clone_state_request_counter_jump(op, copy->target.engine);
 		err = err ? err : restore_mark_set(op, copy->target.engine, NULL);
 		if (!err || !error_is_outage(err) || tries == OPEN_TRIES)

@@ -8,9 +8,9 @@
 #include "mail/store/store.h"
 
 enum copy_goal {
-	COPY_CATCH_UP, /* store copy */
-	COPY_SWITCH,   /* store switch */
-	COPY_IMPORT,   /* schema import: the target opens, and the source is not retired */
+	COPY_CATCH_UP, /* the command `store copy` */
+	COPY_SWITCH,   /* the command `store switch` */
+	COPY_IMPORT,   /* `schema import`: the target may serve, and the source is not retired */
 };
 
 struct copy;
@@ -23,7 +23,8 @@ struct copy_host {
 	struct error *(*stop_server)(struct op *op, struct copy *copy);
 	/* Marks the target as incomplete, and removes its rows. */
 	struct error *(*empty_target)(struct op *op, struct copy *copy);
-	/* Writes the target's record of its needs, and makes the checks of a server's start. */
+	/* Records what the target needs (store_record.h), and runs the checks that a server runs
+	 * when it starts. */
 	struct error *(*check_start)(struct op *op, struct copy *copy);
 	/* Returns the error for a need that the new settings lack. */
 	struct error *(*explain_need)(struct op *op, struct slice need);
@@ -41,14 +42,16 @@ struct copy {
 	bool is_logged; /* the source keeps a change log */
 	struct store_freeze freeze;
 
-	struct copy_end source;         /* without an engine, the server is asked */
+	/* If source.engine is NULL, requests go through ask_server. */
+	struct copy_end source;
 	struct blob_store *source_keys; /* decrypts with the keys of the old settings */
 
 	struct copy_end target;
-	struct mail_store *mails;    /* the target as a server would read it */
-	struct blob_store *stored;   /* the target's content, below compression and encryption */
-	struct blob_owner *owner;    /* of the target's bucket; may be NULL */
-	struct store_needs provided; /* by the target's settings; the content store is first */
+	struct mail_store *mails;  /* the target as a server would read it */
+	struct blob_store *stored; /* the target's content, below compression and encryption */
+	struct blob_owner *owner;  /* of the target's bucket; may be NULL */
+	/* The needs that the target's settings meet; the content store is first. */
+	struct store_needs provided;
 	bool has_lost_commits; /* a failover may have lost commits, so the copy begins again */
 
 	/* Results, also after an error. */

@@ -15,8 +15,8 @@ static bool is_postgresql(const struct engine *engine)
 	return strcmp(engine->ops->name, "postgresql") == 0;
 }
 
-/* Makes PostgreSQL refuse writes, except to the tables that the commands which open, back up and
- * revive a frozen store need. Those tables hold no mail. */
+/* Makes PostgreSQL refuse writes to the store. A few tables without mail stay writable, because the
+ * commands that open, back up and revive a frozen store need them. */
 static struct error *fence(struct op *op, struct engine *engine)
 {
 	size_t count, open_count = 0;
@@ -41,7 +41,8 @@ static struct error *await_silence(struct op *op, struct engine *engine, struct 
 		    : NULL;
 }
 
-/* A silent node may only be cut off, and would take mail again when its link returns. */
+/* Fails unless every node has signed off. A node that is merely silent may be cut off, and would
+ * accept mail again when its link returns. */
 static struct error *require_signed_off(struct op *op, const struct store_freeze *freeze)
 {
 	struct buf names = buf_in(&op->arena);
@@ -85,7 +86,7 @@ struct error *store_retire(struct op *op, struct engine *engine, const struct st
 	for (size_t i = 0; i < count; i++) {
 		if (!node_has_announced(&nodes[i], freeze->nodes, freeze->node_count))
 			continue;
-		/* With another id, a repeated command begins its copy again. */
+		/* The freeze gets a new id, so that a repeated command begins its copy again. */
 		TRY(store_state_set(op, engine, &(struct store_state){STORE_FROZEN, uuid_v7()}));
 		return op_fail(op, ERR_CONFLICT,
 			"the node " SLICE_FMT " has run while the store was frozen; stop it, and "

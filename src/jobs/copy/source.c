@@ -152,7 +152,8 @@ static struct error *list_partitions(struct op *op, struct page *page, const str
 	return NULL;
 }
 
-/* Unless the page is full afterwards, the table is finished. */
+/* Adds the table's rows until the page is full. If the page is not full on return, the table is
+ * finished. */
 static struct error *scan_table(
 	struct op *op, struct page *page, const struct table *table, struct scan_position *at)
 {

@@ -27,7 +27,7 @@ struct page {
 	struct blob_store *store;
 	unsigned mode;
 	struct mutations plain;
-	struct mutations *partitions; /* of CAS tables */
+	struct mutations *partitions; /* the rows of each partition of a CAS table */
 	struct backup_content *contents;
 	struct blob_id *removed;
 	size_t partition_count, content_count, removed_count;
@@ -43,7 +43,8 @@ static struct slice joined(struct op *op, struct slice first, struct slice secon
 	return buf_as_slice(&both);
 }
 
-/* The source has no data centres, so their name is empty in its keys and values. */
+/* Inserts the name of the target's data centre into the keys and values that need it. The source
+ * has no data centres, and so has an empty name there. */
 static struct error *name_data_centre(struct op *op, struct slice name, struct mutation *row)
 {
 	const struct table *table = row->table;
@@ -133,7 +134,8 @@ static struct error *differs(struct op *op, const struct table *table)
 
 /* ---- CAS partitions ---- */
 
-/* The target keeps its own installation id too, because its bucket may be marked with it. */
+/* Returns true for a row of the target that the copy must not delete. The target keeps its own
+ * installation id beside the source's, because its bucket may be marked with it. */
 static bool is_kept(const struct table *table, struct slice key)
 {
 	return table == &task_table && key.len && AT(key, 0) == INSTALLATION_ID;

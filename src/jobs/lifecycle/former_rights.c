@@ -31,7 +31,8 @@ static struct error *delete_row(
 
 /* ---- Rights that the user has given ---- */
 
-/* A failover gives the folders new ids, so the path counts if the id is gone. */
+/* Finds the folder of a grant by its id, or else by its path, because a failover gives the folders
+ * new ids. */
 static const struct mailbox_status *find_folder(
 	const struct mailbox_list *folders, const struct given_rights *given)
 {
@@ -45,7 +46,8 @@ static const struct mailbox_status *find_folder(
 	return named;
 }
 
-/* Any newer folder may have been created below the shared one, and moved since. */
+/* Returns true if the folder is newer than the grant. Such a folder may have inherited the grant
+ * wherever it is now, because it may have been created below the shared folder and moved since. */
 static bool may_have_inherited(
 	const struct mailbox_status *folder, const struct given_rights *given)
 {
@@ -120,7 +122,8 @@ static bool has_grant(const struct grants *grants, const struct given_rights *gi
 	return false;
 }
 
-/* Adds the grants that the grantee of `source` has made since then in the same account. */
+/* Adds the grants that the grantee of `source` has made in the same account after receiving
+ * `source`. */
 static struct error *add_passed_on(struct op *op, const struct lifecycle *life,
 	struct given_rights source, struct grants *grants)
 {
@@ -142,7 +145,8 @@ static struct error *add_passed_on(struct op *op, const struct lifecycle *life,
 	return NULL;
 }
 
-/* A grantee who got the right to share may have passed the access on, and so may the next. */
+/* Takes back a grant, and recursively the grants that its grantee has made with the right to
+ * share. */
 static struct error *take_back_chain(struct op *op, const struct lifecycle *life,
 	const struct given_rights *first, struct procedure *procedure)
 {
@@ -236,8 +240,8 @@ static struct error *apply_row(
 		hash_map_put(&by_folder, id, had);
 	}
 
-	/* A folder that is newer than the record would have inherited a share of the whole account.
-	 * INBOX is listed first. */
+	/* A folder that is newer than the record gets the rights that it would have inherited from
+	 * a share of the whole account. Those rights are on INBOX, which is listed first. */
 	unsigned inherited = 0;
 	for (size_t i = 0; i < shares->count; i++) {
 		const struct way *share = &shares->items[i];

@@ -186,6 +186,7 @@ struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
 			"the user can no longer log in; repeat the request to finish the removal "
 			"of the account %s: %s",
 			uuid_text(&op->arena, user->account.uuid), error_chain(&op->arena, err));
-	/* An import that was running may have added records since they were first removed. */
+	/* The import records are removed once more, because a running import may have added some
+	 * since remove_belongings() removed them. */
 	return import_forget(op, life->store, user->account, true);
 }

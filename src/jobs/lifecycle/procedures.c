@@ -70,7 +70,8 @@ static struct error *unfinished(struct op *op, const struct procedure *procedure
 
 /* ---- A leaver ---- */
 
-/* The procedure cannot change scripts and rights on the old server. */
+/* Refuses a user who still lives on the old server, because the procedure cannot change the scripts
+ * and rights there. */
 static struct error *check_lives_here(
 	struct op *op, struct accounts *accounts, struct slice address)
 {
@@ -84,8 +85,8 @@ static struct error *check_lives_here(
 	return NULL;
 }
 
-/* The target may be a group of the leaver's, because that group no longer leads to the leaver by
- * then. */
+/* Checks the target of a leaver's forward. The target may be a group that the leaver is in, because
+ * groups skip a member who has left. */
 static struct error *check_forward(struct op *op, const struct lifecycle *life, struct slice target)
 {
 	struct delivery_target *targets;
@@ -372,8 +373,8 @@ struct error *lifecycle_leave(struct op *op, const struct lifecycle *life,
 
 /* ---- A stolen password ---- */
 
-/* This uses an operator's hold, because enabling the user would release the hold that disabling
- * sets. */
+/* Puts the user's queued mail under an administrator's hold. The hold that disabling the user sets
+ * is not enough, because enabling the user releases it. */
 static struct error *hold_queued_mail(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {

@@ -13,7 +13,8 @@ static struct error *find_acting_tenant(
 	struct tenant_ref tenant = {0};
 	if (life->caller_domains.len)
 		TRY(tenant_ref_of(op, life->accounts, life->user.address, &tenant));
-	/* A token for one of the operator's domains holds mail as the operator does. */
+	/* If the domain has no tenant, the id is nil, and the caller's holds count as the
+	 * operator's. */
 	*ret_tenant = tenant.name.len ? tenant.id : (struct uuid){0};
 	return NULL;
 }
@@ -77,7 +78,8 @@ struct error *queued_mail_hold_for_login(
 
 struct error *queued_mail_replace_brake(struct op *op, const struct lifecycle *life)
 {
-	/* The hold is the operator's, so that a tenant cannot end it to get round the brake. */
+	/* The mail is held in the operator's name, because a tenant may release its own holds, and
+	 * could then evade the sending brake. */
 	struct lifecycle as_operator = *life;
 	struct sending_brake brake;
 	as_operator.caller_domains = SLICE_NONE;

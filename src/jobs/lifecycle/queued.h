@@ -14,7 +14,7 @@ struct queued_mail {
 MUST_CHECK struct error *queued_mail_count(
 	struct op *op, const struct lifecycle *life, struct queued_mail *ret_counts);
 
-/* Holds all of the user's queued mail, or only the scheduled mail. This is an operator's hold,
+/* Holds all of the user's queued mail, or only the scheduled mail. This is an administrator's hold,
  * which enabling the user does not end. */
 MUST_CHECK struct error *queued_mail_hold(
 	struct op *op, const struct lifecycle *life, bool only_scheduled);
@@ -24,6 +24,6 @@ MUST_CHECK struct error *queued_mail_hold(
 MUST_CHECK struct error *queued_mail_hold_for_login(
 	struct op *op, const struct lifecycle *life, bool holds, uint64_t *ret_recipients);
 
-/* Ends the user's brake (mta/limits/brake.h), and puts the mail that it holds under a queue hold.
- */
+/* Removes the user's sending brake (mta/limits/brake.h). If the brake was holding mail, all of the
+ * user's queued mail is first put under a queue hold. */
 MUST_CHECK struct error *queued_mail_replace_brake(struct op *op, const struct lifecycle *life);

@@ -15,7 +15,7 @@
 #define NAMED_MAX 10
 
 struct search {
-	struct op *op; /* keeps the results */
+	struct op *op; /* its arena holds the results */
 	const struct lifecycle *life;
 	const struct slice *aliases;
 	size_t alias_count;

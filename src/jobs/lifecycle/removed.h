@@ -9,7 +9,8 @@
 
 MUST_CHECK struct error *removed_user_record(struct op *op, const struct lifecycle *life);
 
-/* An account that still has its user is not found. */
+/* Reads the record of the account's removal. *ret_found is false if the account still has its
+ * user. */
 MUST_CHECK struct error *removed_user_find(struct op *op, struct mail_store *store,
 	struct accounts *accounts, struct account_id account, bool *ret_found,
 	struct removed_user *ret_row);

@@ -56,7 +56,8 @@ struct error *lifecycle_remove_tenant(struct op *op, const struct tenant_lifecyc
 
 /* ---- What prevents a removal ---- */
 
-/* `name` is the address of the account, or a domain with a nil account. */
+/* Fails if a legal hold covers the account, whose address is `name`. For a domain, `name` is the
+ * domain and `account` is nil. */
 static struct error *refuse_hold(
 	struct op *op, struct engine *engine, struct account_id account, struct slice name)
 {

@@ -6,7 +6,7 @@
 #include "mail/store/store.h"
 #include "base/domain_set.h"
 
-/* A kind with ENDING_ACCESS needs no step in a removal, because it is deleted with the user's
+/* The kinds with ENDING_ACCESS are not ended on a removal, because they are deleted with the user's
  * record or mail. */
 #define ENDING_ACCESS (ON_LEAVING | ON_LOCKDOWN)
 #define ALWAYS (ENDING_ACCESS | ON_REMOVAL)

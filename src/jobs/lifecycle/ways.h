@@ -1,6 +1,7 @@
 #pragma once
 
-/* Every way into an account, and every way that its mail leaves. Results are in the operation's
+/* Finds and ends the ways into and out of an account. A way in gives access, such as a password or
+ * a share. A way out sends mail elsewhere, such as a forward. Results are in the operation's
  * arena. */
 
 #include "jobs/lifecycle/lifecycle.h"
@@ -50,14 +51,14 @@ struct ways {
 enum way_occasion { ON_LEAVING = 1, ON_LOCKDOWN = 2, ON_REMOVAL = 4 };
 
 struct way_type {
-	const char *name; /* in the API */
+	const char *name; /* the kind's name in the admin API */
 	struct error *(*find)(
 		struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways);
 	/* NULL if the step only notifies the operator. */
 	struct error *(*end)(struct op *op, const struct lifecycle *life, const struct way *way);
-	const char *verb;   /* begins the step's sentence */
+	const char *verb;   /* the start of the step's sentence in a report, such as "Revoke" */
 	unsigned occasions; /* the enum way_occasion bits on which this kind is ended */
-	bool needs_head;    /* a maildrop has none of this kind */
+	bool needs_head;    /* the kind does not exist in a maildrop, which has no head */
 };
 
 extern const struct way_type way_types[WAY_KIND_COUNT];

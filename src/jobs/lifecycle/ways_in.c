@@ -39,7 +39,7 @@ struct error *way_end_password(struct op *op, const struct lifecycle *life, cons
 	return user_renew_password(op, life->accounts, &login, &password);
 }
 
-/* A damaged key is listed, so that it is deleted. */
+/* A damaged TOTP key is listed too, so that ways_end() deletes it. */
 struct error *way_find_totp(
 	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)
 {
@@ -76,7 +76,7 @@ struct error *way_find_links(
 	return NULL;
 }
 
-/* A damaged address is listed, so that it is deleted. */
+/* A damaged recovery address is listed too, so that ways_end() deletes it. */
 struct error *way_find_recovery_address(
 	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)
 {

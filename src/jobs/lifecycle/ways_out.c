@@ -213,7 +213,8 @@ struct error *way_find_throwaways(
 	return NULL;
 }
 
-/* The alias stays, so that a catch-all does not get a removed user's spam. */
+/* Closes a throw-away address. Its alias stays, so that a catch-all does not get a removed user's
+ * spam. */
 struct error *way_end_throwaway(struct op *op, const struct lifecycle *life, const struct way *way)
 {
 	return throwaway_close(op, life->accounts, &life->user, way->name);

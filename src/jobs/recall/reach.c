@@ -6,8 +6,9 @@
 #include "users/auth/rank.h"
 #include "users/directory/tenants/tenants.h"
 
-/* A removed user's mail stays with the tenant that had the user at the removal. An administrator of
- * one domain does not get the mail of an earlier domain of that name. */
+/* Decides the reach for a removed user, whose mail stays with the tenant that had the user at the
+ * removal. A domain's administrator does not reach users who were removed before that domain was
+ * last created. */
 static struct error *reach_removed(struct op *op, const struct search_user *user,
 	const struct removed_user *removed, enum reach *ret_reach)
 {
@@ -23,8 +24,8 @@ static struct error *reach_removed(struct op *op, const struct search_user *user
 	return NULL;
 }
 
-/* An account without a user or a record of its removal may be that of a former owner of the domain,
- * so only the operator reaches it. */
+/* Decides the reach for an account without a record of a removal. If the account has no user
+ * either, it may date from a former owner of the domain, so only the operator reaches it. */
 static struct error *reach_present(struct op *op, const struct search_user *user,
 	struct account_id account, struct slice address, enum reach *ret_reach)
 {

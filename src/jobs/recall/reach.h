@@ -12,7 +12,7 @@ struct search_user {
 	struct accounts *accounts;
 	struct search_record search;
 	enum search_rank rank;
-	struct slice domains; /* the administrator's own set; empty for RANK_SERVER */
+	struct slice domains; /* the administrator's set of domains; empty for RANK_SERVER */
 };
 
 enum reach {

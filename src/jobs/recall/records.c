@@ -16,7 +16,8 @@ static bool has_prefix(struct slice folded)
 	return at && at < folded.len && AT(folded, at) == ':';
 }
 
-/* Does the term use the syntax of other searches, which would be taken as text here? */
+/* Does the term use an operator of other search tools, such as AND or a wildcard? This search would
+ * match it as literal text. */
 static bool has_operator(struct slice text, const struct vault_term *term)
 {
 	const bool is_address = term->field == VAULT_FROM || term->field == VAULT_TO;

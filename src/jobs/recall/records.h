@@ -7,7 +7,7 @@
 #include "storage/schema/mail_search.h"
 
 #define SEARCH_TERMS_MAX 32
-/* A recall holds all hits in memory. */
+/* The hits of a search are limited, because a recall holds them all in memory. */
 #define SEARCH_HITS_MAX 50000
 
 struct search_record {

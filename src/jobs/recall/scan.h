@@ -6,7 +6,8 @@
 #include "base/clock.h"
 #include "jobs/recall/records.h"
 
-/* A MODSEQ is the time of a node whose clock may be this far behind. */
+/* The margin for comparing a MODSEQ with a time. A MODSEQ comes from the clock of another node,
+ * which may be slow. */
 #define SCAN_CLOCK_MARGIN_US (300 * US_PER_S)
 
 struct scanned {
@@ -41,7 +42,7 @@ struct scan {
 
 MUST_CHECK struct error *scan_account(struct op *op, struct scan *scan);
 
-/* The following are for visitors. */
+/* A `visit` callback may call the functions below. */
 
 MUST_CHECK struct error *scanned_matches(struct op *op, const struct scan *scan,
 	struct scanned *message, const struct search_record *search, bool *ret_matches);

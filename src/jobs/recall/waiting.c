@@ -97,7 +97,8 @@ static struct error *count_queue(struct op *op, struct counting *c)
 
 /* ---- Repositories ---- */
 
-/* A stored recipient may still be an alias. */
+/* Checks whether mail to `address` goes to an account within the search's reach. The address is
+ * resolved, because a stored recipient may be an alias. */
 static struct error *leads_into_reach(
 	struct op *op, const struct counting *c, struct slice address, bool *ret_does)
 {

@@ -20,7 +20,7 @@ struct error *task_accept_loss_step(struct op *op, struct task_run *run, bool *r
 		return op_fail(op, ERR_INVALID, "the task requires an address");
 	TRY(task_next_account(op, run, SLICE_NONE, &next));
 	struct error *err = account_accept_loss(op, run->store, next.account, &pace, &report);
-	/* Whatever was given up is reported, also if a later step failed. */
+	/* The losses that were accepted are reported even if a later step has failed. */
 	for (size_t i = 0; i < report.finding_count; i++)
 		task_add_finding(run, slice_from_cstr(report.findings[i]));
 	/* The runner would retry a temporary error, but a loss must not be accepted unattended. */
@@ -36,7 +36,8 @@ struct error *task_accept_loss_step(struct op *op, struct task_run *run, bool *r
 	run->counts[WITHOUT_CONTENT] = report.without_content;
 	run->counts[DOCUMENTS_RESET] = report.documents_reset;
 
-	/* Messages without content stay listed, and keep backups incomplete. */
+	/* The account stays recorded as damaged while messages lack their content, because they
+	 * make every backup incomplete. */
 	return known_damage_record(op, mail_store_engine(run->store), next.account,
 		DAMAGE_ROWS | DAMAGE_CONTENT, report.without_content ? DAMAGE_CONTENT : 0);
 }

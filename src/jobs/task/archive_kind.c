@@ -1,6 +1,7 @@
-/* Writes an account's mail to a ZIP file. The unfinished file is the task's only state, so a node
- * that lacks the file begins again. The task ends when every folder is written up to its UIDNEXT,
- * so the archive also gets mail that is moved meanwhile. */
+/* Writes an account's mail to a ZIP file, one page of messages in each step. A resumed task reads
+ * its progress from the unfinished file, so a node that lacks the file begins again. The task ends
+ * only when every folder is written up to its current UIDNEXT, so a message that is moved to
+ * another folder meanwhile is not missed. */
 
 #include "jobs/task/archive_kind.h"
 
@@ -25,7 +26,8 @@
 
 #define PAGE_MESSAGES 100
 
-/* The ids of James's extra fields in a ZIP entry. enum entry_type has the values of EXTRA_TYPE. */
+/* The ids of the extra fields that James puts into a ZIP entry. The field EXTRA_TYPE holds an enum
+ * entry_type. */
 #define EXTRA_SIZE "aj"
 #define EXTRA_UID "ak"
 #define EXTRA_MESSAGE "al"
@@ -53,7 +55,8 @@ struct archive {
 	struct task_run *run;
 	struct account_id account;
 	struct zip_file zip;
-	/* Folder id, as text -> next UID, for each folder that has its ZIP entry. */
+	/* Maps a folder's id, as text, to the next UID to archive. A folder is added once its own
+	 * ZIP entry is written. */
 	struct hash_map next_uids;
 };
 
@@ -72,11 +75,13 @@ bool task_archive_runs_here(const struct task *task)
 /* ---- Files ---- */
 
 #define UNFINISHED ".part"
-#define HAS_GAPS ".gaps" /* an empty marker file; unlike the counters, it survives a crash */
+/* An empty file with this ending records that a message was left out. Unlike the task's counters,
+ * the file survives a crash. */
+#define HAS_GAPS ".gaps"
 #define WHOLE ".zip"
 #define INCOMPLETE ".incomplete.zip"
 
-/* The start of the path of each file of this user. */
+/* Returns the path prefix that all archive files of this user share. */
 static const char *stem_of(struct op *op, struct slice address)
 {
 	char *user = arena_cstr(&op->arena, slice_range(address, 0, 150));
@@ -150,7 +155,8 @@ static struct error *begin(struct op *op, struct task_run *run)
 	run->counts[MESSAGES] = 0;
 	TRY(zip_resume(op, &archive->zip, recall_entry, archive));
 
-	/* A file that ends before its first message may lack a folder's annotations. */
+	/* A resumed file without any message is started again, because it may have been cut off
+	 * within a folder's annotations. */
 	if (!run->counts[MESSAGES]) {
 		hash_map_done(&archive->next_uids);
 		hash_map_init(&archive->next_uids);
@@ -193,7 +199,8 @@ static void count_archive(struct census *census, struct slice stem)
 	census->of_domain += slice_equal(domain_of_name(stem), domain_of_name(census->stem));
 }
 
-/* The tasks are read first, because a task has its file before it ends. */
+/* Counts the unfinished tasks first, and then the files. A task that ends between the two reads is
+ * then counted by its file. */
 struct error *task_archive_check_room(struct op *op, struct engine *engine, struct slice address)
 {
 	struct census census = {slice_from_cstr(stem_of(op, address))};
@@ -207,7 +214,8 @@ struct error *task_archive_check_room(struct op *op, struct engine *engine, stru
 			count_archive(&census, slice_from_cstr(stem_of(op, task->subject)));
 	}
 
-	/* The message of ERR_INVALID would show the server's path to the tenant. */
+	/* The error becomes ERR_UNAVAILABLE, because the text of an ERR_INVALID is sent to the
+	 * tenant, and would reveal the directory's path. */
 	TRY(error_reclassify(file_list(op, directory, "", &paths, &path_count), ERR_UNAVAILABLE));
 	for (size_t i = 0; i < path_count; i++) {
 		static const char *const endings[] = {INCOMPLETE, WHOLE, UNFINISHED};
@@ -276,7 +284,8 @@ static struct error *add_folder(struct op *op, struct archive *archive,
 	return NULL;
 }
 
-/* System flags are in capitals, and % separates the names. */
+/* Returns the message's flags in James's form: separated by %, with the system flags in upper
+ * case. */
 static struct slice flags_text(
 	struct op *op, const struct snapshot *snapshot, const struct message *message)
 {
@@ -400,7 +409,8 @@ static struct error *advance(struct op *op, struct archive *archive, bool *ret_m
 		err = add_page(op, archive, behind, snapshot);
 		snapshot_unref(snapshot);
 	}
-	/* The folder was deleted meanwhile, as the next listing will show. */
+	/* ERR_NOT_FOUND means that the folder was deleted meanwhile. ERR_CONFLICT makes the runner
+	 * repeat the step, which lists the folders again. */
 	return err && err->kind == ERR_NOT_FOUND ? error_reclassify(err, ERR_CONFLICT) : err;
 }
 
@@ -412,7 +422,8 @@ struct error *task_archive_step(struct op *op, struct task_run *run, bool *ret_m
 	if (has_begun)
 		err = advance(op, run->own, ret_more);
 	if (!err) {
-		/* The runner takes a new cursor as the sign of progress. */
+		/* The cursor is never read. It is set because the runner recognises progress by a
+		 * changed cursor. */
 		task_set_cursor(run, slice_of(&run->counts[MESSAGES], sizeof(uint64_t)));
 		return NULL;
 	}

@@ -11,11 +11,11 @@ struct task_run;
 
 extern const struct setting archive_settings[];
 
-/* ERR_INVALID says why no such task can be started. */
+/* Fails with ERR_INVALID if export.directory is not set. */
 MUST_CHECK struct error *task_archive_check(struct op *op);
 
-/* Limits the archives of a caller who can neither fetch nor delete them. Fails with ERR_LIMIT if
- * the user or the domain already has the maximum number. */
+/* Fails with ERR_LIMIT if the user or the user's domain already has the maximum number of archives.
+ * The limit is meant for tenants, who can neither fetch nor delete the files. */
 MUST_CHECK struct error *task_archive_check_room(
 	struct op *op, struct engine *engine, struct slice address);
 

@@ -172,7 +172,8 @@ static struct error *begin_run(struct op *op, struct task_run *task)
 {
 	struct engine *engine = mail_store_engine(task->store);
 	struct backup_request request = request_of(task);
-	/* Once the run has begun, a destination that vanishes must not be taken over again. */
+	/* Only the task's first attempt may take the destination over. A later attempt must fail if
+	 * the destination has vanished meanwhile. */
 	request.takes_over &= !task->cursor.len;
 	TRY(open_work(op, task));
 	TRY(count_nodes(op, engine, &request.nodes));
@@ -290,7 +291,8 @@ static struct error *prune(struct op *op, struct backup_work *work, struct backu
 
 	task->counts[PRUNED_RUNS] = pruned.runs;
 	task->counts[PRUNED_OBJECTS] = pruned.objects;
-	/* A run has succeeded even if the pruning after it was refused. */
+	/* A refused pruning is counted only if the task does nothing but prune, because the backup
+	 * run itself has succeeded. */
 	task->counts[REFUSED] = pruned.refused && request_of(task).only_prunes;
 	const char *const lines[] = {pruned.refused, pruned.unreadable, pruned.foreign};
 	for (size_t i = 0; i < ARRAY_SIZE(lines); i++)
@@ -314,7 +316,9 @@ static struct error *step_prune(struct op *op, struct task_run *task)
 	return backup_survey_save(op, engine, &survey, (struct uuid){0});
 }
 
-/* Credentials that may not read the retention are usual for a bucket without Object Lock. */
+/* Extends the object locks of the run's packs. Unless backup.s3_extend_locks is set explicitly, a
+ * retention that is missing or may not be read is no error, because that is usual for a bucket
+ * without Object Lock. */
 static struct error *extend_locks(
 	struct op *op, struct backup_work *work, const struct run_manifest *manifest)
 {

@@ -1,4 +1,5 @@
-/* Schedules backups by the installation's own runs, and keeps their health findings. */
+/* Schedules backups by the age of the installation's own runs, and maintains the health findings
+ * about backups. */
 
 #include "jobs/task/backup_watch.h"
 
@@ -41,7 +42,8 @@ static struct periodic job = {.failures = {.concern = HEALTH_STORAGE,
 				      .threshold = 2}};
 static atomic_bool is_on_data_disk, is_urgent, is_store_damaged;
 
-/* A run that is dated in the future may have any age. */
+/* Returns the run's age. A run that is dated in the future counts as infinitely old, because its
+ * real age is unknown. */
 static uint64_t age_us(struct uuid run)
 {
 	const uint64_t now_us = clock_realtime_us(), begun_us = uuid_made_at_us(run);
@@ -93,8 +95,8 @@ static const char *find_fault(struct arena *arena, struct run_list runs, struct 
 	return NULL;
 }
 
-/* Any verdict of `backup verify` on the last run ends the advice to verify, because it has read
- * every pack after the sample. */
+/* Returns a health finding if a restore of the last run may fail, or NULL. The advice to run
+ * `backup verify` ends once that command has stored any verdict, because it reads every pack. */
 static const char *find_restore_risk(
 	struct arena *arena, const struct backup_state *state, struct run_verdict verdict)
 {
@@ -168,7 +170,8 @@ struct error *backup_watch_note_failure(
 		       : NULL;
 }
 
-/* No run can even begin without the list of tasks and the record of the runs. */
+/* Checks that the task list and the record of the backup runs are readable, because no run can
+ * begin without them. */
 static struct error *check_own_rows(struct op *op, struct engine *engine)
 {
 	struct uuid open;

@@ -19,12 +19,12 @@ void backup_watch_stop(struct backup_watch *watch);
 /* Makes the thread check the destination now. Call it when a run has ended on this node. */
 void backup_watch_wake(void);
 
-/* Starts a run now, whatever the schedule. Any thread may call this, even before
- * backup_watch_start(). */
+/* Reports that the store is damaged, and starts a run now, whatever the schedule. Any thread may
+ * call this, even before backup_watch_start(). */
 void backup_watch_hurry(void);
 
-/* A run has failed without a manifest. If the store's damage can be the cause, all mail is
- * deferred, because a restore would lose it. */
+/* Call this when a run has failed before writing its manifest. If damage in the store can be the
+ * cause, all incoming mail is deferred from then on, because no backup would have it. */
 MUST_CHECK struct error *backup_watch_note_failure(
 	struct op *op, struct engine *engine, const struct error *failure);
 

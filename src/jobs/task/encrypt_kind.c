@@ -1,8 +1,9 @@
 /* The task makes rounds over the rows and the content, one page in each step, until a round finds
- * nothing to do. That round is the proof, because it reads the key of each row and blob. The first
- * round takes the content from the store's listing, which includes orphans and uploads, and later
- * ones from the rows. The task then makes a full backup, because incremental runs reuse stored
- * bytes. Only after that does it drop the need for the other keys. */
+ * nothing to encrypt. That round proves that the work is complete, because it checks the key of
+ * each row and blob. The first round takes the content from the store's listing, which includes
+ * orphans and uploads, and later ones from the rows. The task then makes a full backup, because
+ * incremental runs reuse stored bytes. Only after that does it record that the store no longer
+ * needs the other keys. */
 
 #include "jobs/task/encrypt_kind.h"
 
@@ -24,7 +25,7 @@
 #include "storage/schema/table_policy.h"
 
 #define PAGE 256
-/* Each blob is in memory up to four times. */
+/* This number is small, because each blob is in memory up to four times. */
 #define BLOBS_AT_ONCE 4
 #define WAIT_NS (200 * NS_PER_MS)
 
@@ -52,7 +53,7 @@ struct position {
 	struct slice after; /* the last finished partition, or the position among the blobs */
 	struct slice partition, from; /* the next page of an unfinished partition */
 	struct uuid backup;
-	struct slice readable; /* the descriptions of all keys of the file, one on each line */
+	struct slice readable; /* describes each key in content.key_file, one on each line */
 };
 
 static const struct column position_columns[] = {COLUMN(position, key, COLUMN_TEXT),
@@ -106,7 +107,8 @@ static void say(struct step *step, const char *text)
 		task_add_finding(step->run, line);
 }
 
-/* The first round meets the same damage as the later ones, which report it. */
+/* Counts a damaged item. The first round adds no finding, because the later rounds meet the same
+ * damage. */
 static void report_damage(void *context, const char *text)
 {
 	struct step *step = context;
@@ -236,8 +238,9 @@ struct blobs {
 	bool is_damaged[BLOBS_AT_ONCE];
 };
 
-/* Content that was purged while it was encrypted must not come back. An upload that has no rows
- * yet must stay, so only the loss of rows counts. */
+/* Encrypts one blob again. If the blob has lost its rows meanwhile, it was purged, and the
+ * rewritten object is removed. A blob that had no rows before is kept, because it may be an upload
+ * in progress. */
 static struct error *encrypt_blob(struct op *op, void *context, size_t index)
 {
 	struct blobs *blobs = context;
@@ -432,7 +435,8 @@ static struct error *take_step(struct op *op, struct step *step, bool *ret_more)
 	return op_fail(op, ERR_INTERNAL, "the task's position is invalid");
 }
 
-/* The rounds skip what a lost key protects, so they begin again when the keys change. */
+/* Restarts the rounds if this node's set of keys has changed, because the earlier rounds skipped
+ * the data whose key was missing. */
 static void follow_keys(struct op *op, struct step *step, struct slice first)
 {
 	const struct seal_keys *keys = keyring_keys(&content_keyring);

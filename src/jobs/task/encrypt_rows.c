@@ -20,7 +20,8 @@
 #define PAGE 64
 #define CONFLICTS_MAX 20
 
-/* These columns have an envelope of their own, whose id is the row's partition. */
+/* The columns that are encrypted separately within their rows. The id that such an envelope is
+ * bound to is the row's partition key. */
 static const struct enveloped {
 	const struct row_type *type;
 	size_t offset;
@@ -66,7 +67,8 @@ static bool may_discard(
 	       table_policy_of(table).backup != BACKUP_IN_IMAGE && table != &totp_table;
 }
 
-/* A damaged row is not written again, because no key opens it. */
+/* Adds a mutation for a row that needs one. A damaged row is not rewritten, because no key decrypts
+ * it. */
 static struct error *add_if_outdated(struct op *op, struct row_renewal *renewal,
 	const struct table *table, struct slice partition, const struct engine_row *row,
 	struct mutations *out)

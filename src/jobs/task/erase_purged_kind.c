@@ -130,7 +130,8 @@ static struct error *erase_events(
 
 struct error *task_erase_purged_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	/* On a full disk, a task that waited for room would keep a worker from the purges. */
+	/* The task may use the disk reserve. Otherwise it would wait for room on a full disk, and
+	 * occupy a worker that the purges need. */
 	USE_DISK_RESERVE(op);
 	struct engine *engine = mail_store_engine(run->store);
 	struct erasing erasing = {.arena = &op->arena};

@@ -1,8 +1,8 @@
 #pragma once
 
-/* The task `gc-only-copy`, which removes only purged mail, without waiting for the token. A bucket
- * at its quota refuses the token, so the operator states instead that no other copy of the store
- * runs. */
+/* The task `gc-only-copy`, which collects only purged mail, and skips the clone check of
+ * docs/design/copies.md. That check writes a token to the bucket, which a full bucket refuses. So
+ * the operator states instead that no other copy of the store runs. */
 
 #include "storage/blob/blob.h"
 #include "storage/checkpoint/checkpoint.h"

@@ -25,7 +25,7 @@ const enum import_count task_import_domain_sums[DOMAIN_IMPORT_SUMS] = {IMPORT_ME
 
 static struct {
 	struct uuid id;
-	const char *directory; /* NULL: this process keeps no secrets */
+	const char *directory; /* where this node keeps the imports' credentials; may be NULL */
 	/* The number of submissions in progress. Their secrets must not be dropped, because a
 	 * secret is written before its task is listed. */
 	atomic_uint submitting;

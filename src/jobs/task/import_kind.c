@@ -1,3 +1,5 @@
+/* The kinds of task that import, export and compare mail; jobs/migrate does the work. */
+
 #include "jobs/task/task_private.h"
 
 #include <assert.h>
@@ -6,13 +8,12 @@
 #include "jobs/migrate/imap/import.h"
 #include "mail/store/content/room.h"
 
-/* The kinds of task that import, export and compare mail; jobs/migrate does the work. */
-
-/* An export has the first seven counts of an import. */
+/* An export has the first seven counters of an import, and so uses import_order too. */
 const char *const task_export_counts[] = {
 	"mailboxes", "messages", "added", "there_already", "failed", "bytes", "left_out", NULL};
 
-/* Stored tasks have their counts by position, so the last two come after those of 0.9.0. */
+/* Each `_order` array maps a task's counters to those of struct import_report. A task's counters
+ * are stored by position, so "updated" and "moved" must follow those that release 0.9.0 had. */
 static const enum import_count import_order[] = {IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_ADDED,
 	IMPORT_THERE, IMPORT_FAILED, IMPORT_BYTES, IMPORT_LEFT_OUT, IMPORT_UPDATED, IMPORT_MOVED};
 const char *const task_import_counts[] = {"mailboxes", "messages", "added", "there_already",
@@ -53,8 +54,8 @@ struct own_import {
 	struct account_id account;
 };
 
-/* Refuses if the address now belongs to another account, which must not get this mail, or if the
- * user is being removed. */
+/* Finds the account of the task's subject. It fails if the user is being removed, or if `wanted` is
+ * set and the address now belongs to another account, which must not get this mail. */
 static struct error *find_account(struct op *op, struct task_run *run, struct account_id wanted,
 	struct account_id *ret_account)
 {
@@ -105,7 +106,8 @@ struct error *task_import_step(struct op *op, struct task_run *run, bool *ret_mo
 		TRY(mail_store_require_room(op, run->store, 0));
 	struct error *err = importing_step(op, own->importing, &run->cursor, &report, ret_more);
 	if (err) {
-		/* Drop this step's findings, because the retry reports them again. */
+		/* The findings of a failed step are dropped, because its retry reports them
+		 * again. */
 		run->findings.len = findings_len;
 		run->findings_left_out = findings_left_out;
 		return err;

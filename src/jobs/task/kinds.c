@@ -147,13 +147,15 @@ struct error *task_locate_account(
 	const char *home = NULL;
 	struct error *err =
 		find_other_home(op, mail_store_engine(run->store), inout_account->account, &home);
-	/* Tasks with an input act as a client does, from any data centre. */
+	/* A task for one account must run in that account's home. Kinds with an input are exempt,
+	 * because they access the account as a client does. */
 	if (home && run->task->subject.len && !run->kind->takes_input)
 		return op_fail(op, ERR_INVALID,
 			"the account's home is %s; run the command on a node there", home);
 	if (!err && !home)
 		err = account_status_get(op, run->store, inout_account->account, &facts);
-	/* Let the step run: it finds the same damage, reports it, and the task continues. */
+	/* Damage is not an error here. The task's step will meet the same damage, report it, and go
+	 * on to the next account. */
 	struct commit *commit = mail_store_commit(run->store);
 	if (err && (err->kind == ERR_CORRUPT ||
 			   commit_has_gone_back(commit, inout_account->account))) {
@@ -298,7 +300,8 @@ enum {
 static const char *const listed_counts[] = {
 	"checked", "missing", "stale", "orphaned", "fixed", NULL};
 
-/* Set in the cursor for the second pass over a kind: first its records, then its listed names. */
+/* Each directory_kind takes two passes: one over its records, and one over the list of its names.
+ * The cursor has this bit during the second pass. */
 #define LISTED_NAMES 0x80
 
 /* The cursor is a directory_kind, followed by the last name that was checked. */
@@ -343,7 +346,7 @@ enum {
 	AUDITED_ORPHANED,
 	AUDITED_LEFT,
 	AUDITED_SUSPECT,
-	AUDITED_REFUSED = AUDITED_SUSPECT /* in the counts of tidy, which finds no suspects */
+	AUDITED_REFUSED = AUDITED_SUSPECT /* tidy finds no suspects, and reuses their counter */
 };
 
 static const char *const audited_counts[] = {
@@ -383,7 +386,8 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 		return op_fail(op, ERR_CORRUPT, "invalid content cursor");
 	TRY(audit_page(op, run->own, &at, &count, &report));
 	*ret_more = count != 0;
-	/* The second pass of tidy counts the same orphans again. */
+	/* Orphans count only in the first pass, because the second pass of tidy meets them
+	 * again. */
 	uint64_t orphaned = at.is_at_messages ? 0 : report.orphaned - counts[AUDITED_ORPHANED];
 	uint64_t suspect = report.suspect - counts[AUDITED_SUSPECT];
 	counts[AUDITED_BLOBS] = report.blobs;

@@ -1,3 +1,9 @@
+/* The task list. All tasks are rows of one partition, and each change is a CAS on its revision.
+ *
+ * A planner reads the whole list and says which rows change. Planners are idempotent: on a list
+ * that already has their change, they change nothing. So an uncertain CAS is resolved simply by
+ * reading the list and planning again. */
+
 #include "jobs/task/task_private.h"
 
 #include "base/clock.h"
@@ -5,12 +11,6 @@
 #include "base/random.h"
 #include "storage/engine/reserve.h"
 #include "storage/engine/sites.h"
-
-/* The task list. All tasks are rows of one partition, and each change is a CAS on its revision.
- *
- * A planner reads the whole list and says which rows change. Planners are idempotent: on a list
- * that already has their change, they change nothing. So an uncertain CAS is resolved simply by
- * reading the list and planning again. */
 
 #define ATTEMPTS 16
 #define ABANDONED_MAX 10
@@ -23,7 +23,7 @@ struct listing {
 	uint64_t revision;
 	struct task_entry *tasks; /* oldest first, since ids ascend with time */
 	size_t count;
-	struct uuid damaged; /* an undecodable row; nil: none */
+	struct uuid damaged; /* the id of a task that cannot be decoded; nil: none */
 };
 
 struct planning {
@@ -135,7 +135,8 @@ static struct error *make_plan(struct op *op, struct engine *engine, enum read_l
 
 static struct error *send_plan(struct op *op, struct engine *engine, struct planning *plan)
 {
-	USE_DISK_RESERVE(op); /* tasks that free space must start, and others must end */
+	/* Tasks must be able to start and end on a full disk, because some of them free space. */
+	USE_DISK_RESERVE(op);
 	struct task_list list = {.revision = plan->now->revision + 1};
 	struct slice current;
 	mutations_put(&plan->changes, &task_table, plan->partition, SLICE_NONE,

@@ -1,8 +1,9 @@
-/* A move makes several passes, one page in each step: it counts the fallback's objects, copies
- * them, sweeps up late writes if it also removes, and proves the result. The proof goes by the rows
- * instead of the listing, so it also finds content that both stores lack. Only then is the fallback
- * released. Every step first checks that the running nodes of this data centre use the same two
- * stores, and a step that removes also checks that the two are different places. */
+/* Moves content from the fallback store to the primary store, one page in each step. The passes
+ * count the fallback's objects, copy them, copy late writes if the task also removes, and prove
+ * that the primary store is complete. The proof walks the rows instead of the listing, so it also
+ * finds content that both stores lack. Only then is the fallback released. Every step first checks
+ * that the running nodes of this data centre use the same two stores, and a step that removes also
+ * checks that the two are different places. */
 
 #include "jobs/task/move_content_kind.h"
 
@@ -26,8 +27,8 @@ enum { OBJECTS, VERIFIED, COPIED_BYTES, AUDITED, FAILED, SECONDS_LEFT };
 const char *const task_move_content_counts[] = {
 	"objects", "verified", "copied_bytes", "audited", "failed", "seconds_left", NULL};
 
-/* The first three passes list the fallback. The sweep removes what a node has written there during
- * the copy, so only empty-fallback has it. The proof goes by the rows. */
+/* The first three passes list the fallback, and PASS_PROVE walks the rows. PASS_SWEEP moves what
+ * nodes have written to the fallback during the copy, and runs only in empty-fallback. */
 enum pass { PASS_COUNT, PASS_COPY, PASS_SWEEP, PASS_PROVE, PASS_END };
 
 enum outcome { TOO_LARGE, IS_COPIED, IS_DAMAGED };
@@ -42,7 +43,7 @@ struct page {
 	size_t count;
 	_Atomic uint64_t bytes;
 	enum outcome outcomes[PAGE];
-	const char **losses; /* in `losses_arena` */
+	const char **losses; /* the findings about lost content, in `losses_arena` */
 	size_t loss_count;
 	struct arena losses_arena;
 };
@@ -52,9 +53,9 @@ void task_move_content_set_stores(const struct content_move *stores)
 	move = *stores;
 }
 
-/* Content that was purged during its copy must not come back. The rows must confirm the purge,
- * because another run of this task also removes from the fallback. A copy that stays is an orphan.
- */
+/* Removes the new copy of a blob that was purged while it was being copied. The blob must also have
+ * lost its rows, because another run of this task may have removed it from the fallback. A copy
+ * that cannot be removed yet is left as an orphan. */
 static struct error *undo_if_purged(struct op *op, struct engine *engine, struct blob_id id)
 {
 	struct slice byte;
@@ -85,7 +86,8 @@ static struct error *store_copy(
 	return err && err->kind == ERR_CORRUPT ? error_reclassify(err, ERR_INVALID) : err;
 }
 
-/* No listing has the sizes, so a read of up to `limit` bytes finds out whether the object fits. */
+/* Copies the object if it is smaller than `limit`. Listings give no sizes, so the size is found by
+ * reading up to `limit` bytes. */
 static struct error *copy_below(struct op *op, struct page *page, size_t index, uint64_t limit)
 {
 	const struct blob_id id = page->ids[index];
@@ -185,8 +187,9 @@ static bool has_other_stores(const struct node_info *node, const void *context)
 	       !slice_equal(node->settings.content, move.announced);
 }
 
-/* Different settings can lead to the same objects, such as the prefixes a/ and a// on some stores.
- * Each object would then pass for its own copy. A probe that is left behind is an orphan. */
+/* Checks with a probe object that the two stores are different places. Different settings can lead
+ * to the same objects, such as the prefixes a/ and a// on some stores, and each object would then
+ * be taken for its own copy. A probe that is left behind is an orphan. */
 static struct error *require_two_places(struct op *op)
 {
 	const struct blob_id probe = {uuid_v7()};
@@ -221,7 +224,8 @@ static struct error *require_ready(struct op *op, const struct page *page)
 			"first; " SLICE_FMT " has " SLICE_FMT,
 			SLICE_ARG(other->name), SLICE_ARG(other->settings.content));
 
-	/* An empty bucket of the same name at a wrong endpoint would pass for a finished move. */
+	/* The fallback must have this installation's marker. Otherwise an empty bucket of the same
+	 * name at a wrong endpoint would look like a finished move. */
 	if (move.from->owner)
 		TRY(blob_owner_has_marker(op, move.from->owner, &is_ours));
 	if (is_ours && page->removes)
@@ -258,7 +262,8 @@ static void count_page(struct task_run *run, const struct page *page, uint64_t t
 	for (size_t i = 0; i < page->loss_count; i++)
 		task_add_finding(run, slice_from_cstr(page->losses[i]));
 
-	/* The proof makes about a fifth of the requests of the copy. */
+	/* The factor 6/5 allows for PASS_PROVE, which makes about a fifth as many requests as the
+	 * copy. */
 	const uint64_t all = page->pass == PASS_COPY ? counts[OBJECTS] * 6 / 5 : counts[OBJECTS];
 	const uint64_t done = counts[page->pass == PASS_COPY ? VERIFIED : AUDITED];
 	counts[SECONDS_LEFT] = page->pass != PASS_COUNT && page->count && all > done
@@ -276,7 +281,7 @@ static struct error *release(struct op *op, struct task_run *run, struct engine 
 	return NULL;
 }
 
-/* The new position is empty at the end of the pass. */
+/* Handles one page of the current pass. *inout_position becomes empty at the end of the pass. */
 static struct error *take_page(
 	struct op *op, struct task_run *run, struct page *page, struct slice *inout_position)
 {

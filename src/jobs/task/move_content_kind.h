@@ -10,8 +10,10 @@ struct task_run;
 /* The stores of a content move. All members are borrowed. */
 struct content_move {
 	struct blob_store *from, *to; /* `from` is NULL without a fallback */
-	const char *from_name;        /* as in store_record.h */
-	struct slice announced;       /* node_settings.content */
+	/* The fallback's name, in the form that store_record.h uses. */
+	const char *from_name;
+	/* The stores that this node announces in node_settings.content. */
+	struct slice announced;
 };
 
 /* Call it before any task runs. */

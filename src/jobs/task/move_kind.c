@@ -75,7 +75,8 @@ static struct error *act_on_user(
 	run->counts[ADDED] += report.counts[IMPORT_ADDED];
 	run->counts[BYTES] += report.counts[IMPORT_BYTES];
 	run->counts[DIFFERENCES] += report.counts[IMPORT_DIFFERENCES];
-	/* Every other user would wait for the same timeout. */
+	/* If the old server does not answer, the dry run of a domain stops, because every other
+	 * user would wait for the same timeout. */
 	if (relaying && relaying->kind == ERR_UNAVAILABLE && request.is_of_domain)
 		return op_fail(op, ERR_INVALID,
 			"the dry run has stopped; correct move.mail_host, and repeat it");
@@ -110,7 +111,7 @@ static struct error *refuse_if_any_away(struct op *op, struct task_run *run)
 }
 
 /* Reports the addresses that exist only on the old server. Their mail would be refused once the
- * domain is no longer marked. */
+ * domain's unknown addresses are no longer relayed there. */
 static struct error *tell_relayed(struct op *op, struct task_run *run, size_t *ret_count)
 {
 	struct list_part part = {.domain = run->task->subject, .limit = ADDRESSES_SHOWN};

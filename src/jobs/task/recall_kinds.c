@@ -223,7 +223,8 @@ static void count_visit(struct op *op, struct task_run *run, const struct visit 
 
 /* ---- Rounds ---- */
 
-/* A hit that is still pending is in an account that has failed, or that has left the search. */
+/* Sets the counters from the states of the hits. A hit that is still pending counts as refused: its
+ * account has failed, or is no longer within the search's reach. */
 static void count_hits(struct task_run *run, const struct recall *r)
 {
 	struct hash_cursor cursor = {0};

@@ -14,7 +14,8 @@
 
 /* A task that was cancelled, or failed on some accounts, is submitted again after this time. */
 #define RETRY_US (600 * US_PER_S)
-/* The partition of `upgrade` that has the markers; lower ones are data versions. */
+/* The partition of upgrade_table that records the finished reconcile tasks. The lower partitions
+ * are for data versions. */
 #define MARKERS 0x80
 
 enum { ACCOUNTS, FAILED, TAKEN_OVER, MOVED, WAITING, MERGED_MESSAGES, DROPPED_CHANGES };
@@ -55,7 +56,7 @@ static void tell(struct op *op, struct task_run *run, struct account_id account,
 	struct account_status facts = {0};
 	if (!report->merged_messages && !report->dropped_changes && !report->unreadable_messages)
 		return;
-	/* The id will do if the address cannot be read. */
+	/* The finding names the account's id if the address cannot be read. */
 	if (account_status_get(op, run->store, account, &facts))
 		facts.address = slice_from_cstr(uuid_text(&op->arena, account.uuid));
 	task_add_finding(run,
@@ -73,7 +74,8 @@ static struct error *reconcile(struct op *op, struct task_run *run, struct accou
 		.address = slice_from_cstr(uuid_text(&op->arena, id.uuid))};
 	struct reconcile_report report;
 	struct error *err = account_reconcile(op, run->store, id, &report);
-	/* A merge is done once, so it is reported even if a later step has to be repeated. */
+	/* The merge is reported before `err` is handled, because a retry would find nothing left to
+	 * merge. */
 	run->counts[MERGED_MESSAGES] += report.merged_messages;
 	run->counts[DROPPED_CHANGES] += report.dropped_changes;
 	run->counts[TAKEN_OVER] += report.was_taken_over;

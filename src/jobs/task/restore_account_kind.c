@@ -38,7 +38,8 @@ struct slice task_restore_account_input(
 	buf_u8(&input, request->wants_scripts);
 	buf_append(&input, uuid_as_slice(&request->staging));
 	buf_u8(&input, request->allows_other_tenant);
-	/* A node of 0.9.0 refuses an input with this byte. */
+	/* This byte is added only when it is needed, because a node of 0.9.0 refuses an input that
+	 * has it. */
 	if (request->wants_purged)
 		buf_u8(&input, true);
 	return buf_as_slice(&input);

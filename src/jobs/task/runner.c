@@ -41,7 +41,8 @@ HEALTH_SIGNAL(
 /* The time budget for cleaning up after a cancellation. Leftovers stay until the same work runs
  * again. */
 #define CLEAN_UP_NS (10 * NS_PER_S)
-/* How often progress is written and cancellation is noticed. Short leases make it more often. */
+/* How often progress is written and cancellation is noticed. A short lease shortens this
+ * interval. */
 #define WRITE_EVERY_NS NS_PER_S
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_MAX_NS (6400 * NS_PER_MS)
@@ -52,7 +53,7 @@ HEALTH_SIGNAL(
 #define UPGRADE_EVERY_NS (3600 * NS_PER_S)
 /* The scrubber and the starter poll this many times less often than the workers. */
 #define SCRUB_POLL_FACTOR 5
-/* The runners yield to threads that serve clients (nice(1)). */
+/* The nice(1) value of the task threads, so that the threads that serve clients come first. */
 #define NICENESS 10
 
 static struct {
@@ -587,7 +588,8 @@ static void join_own_threads(struct own_thread **list, bool waits)
 	}
 }
 
-/* The length of the task list bounds the threads, which inherit the starter's niceness. */
+/* Starts a thread for each task whose kind has `has_own_thread`. The length of the task list bounds
+ * the number of these threads, and they inherit this thread's niceness. */
 static void *run_starter(void *argument)
 {
 	struct task_runner *runner = argument;

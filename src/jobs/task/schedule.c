@@ -30,7 +30,8 @@ static bool follow_is_on(struct op *op, struct engine *engine, const struct sear
 	return old_server_is_set();
 }
 
-/* A failed read of the rules counts as on, so that the task reports the error. */
+/* Returns true if expiry rules may exist. It also returns true if they cannot be read, so that the
+ * task runs and reports the error. */
 static bool retention_is_on(struct op *op, struct engine *engine, const struct search *search)
 {
 	bool may_have_rules = false;
@@ -179,7 +180,8 @@ void task_schedule_find_faults(struct op *op, const struct task_schedule *schedu
 	op->deadline_ns = clock_monotonic_ns() + MIN_OF(op_time_left_ns(op), LIST_TIMEOUT_NS);
 	struct error *err = task_list(op, engine, &tasks, &count);
 	op->deadline_ns = deadline_ns;
-	/* The workers report a list that stays unreadable. */
+	/* An unreadable task list is only logged here, because the workers raise a finding if it
+	 * stays unreadable. */
 	if (err)
 		log_info(op, "scrub-period-unknown", FIELD_ERROR(op, err));
 	health_report_add(report, HEALTH_STORAGE, task_find_damage(tasks, err ? 0 : count));

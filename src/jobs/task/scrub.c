@@ -19,7 +19,7 @@ METRIC_COUNTER(messages_verified, "index_watched_messages_total",
 	"Messages that the scrub verified against the search index");
 METRIC_GAUGE(index_round, "index_watch_round_seconds",
 	"Time from the start of the last scrub to the end of its index phase");
-/* The labels remain for existing dashboards. All three have the same value. */
+/* This metric keeps its labels for existing dashboards. All three series have the same value. */
 #define ROUND_HELP "Time from the start of the last scrub to the end of its row phase"
 METRIC_GAUGE_LABELLED(small_round, "watch_round_seconds", ROUND_HELP, "of=\"small\"");
 METRIC_GAUGE_LABELLED(large_round, "watch_round_seconds", ROUND_HELP, "of=\"large\"");
@@ -27,10 +27,12 @@ METRIC_GAUGE_LABELLED(sample_round, "watch_round_seconds", ROUND_HELP, "of=\"sam
 
 /* A row that is read over the network costs as much as this many local ones. */
 #define SHARED_ROW_COST 10
-/* For sizing a sample: the rows of a message, and the cost of an empty account in messages. */
+/* Estimates for the size of a sample: a message has MESSAGE_ROWS rows, and an empty account costs
+ * as much as ACCOUNT_MESSAGES messages. */
 #define MESSAGE_ROWS 5
 #define ACCOUNT_MESSAGES 10
-/* Each sample is sized for this fraction of the interval, because requests take time too. */
+/* A sample is sized to take the scrub interval divided by this number at the configured rate. The
+ * rest of the interval is left for the latency of the requests. */
 #define SAMPLE_FRACTION 4
 #define DEFAULT_INTERVAL_MS UINT64_C(604800000)
 /* A step lists at most LISTED_MAX accounts to find one of its share. For pacing, LISTED_AS_ONE
@@ -100,7 +102,8 @@ static struct error *scrub_rows(
 	return scrub_and_report(op, run, account, mail_store_scrub, !run->share);
 }
 
-/* The index phase needs the number of messages even if rows are not verified. */
+/* Verifies the account's maps, and counts its messages. They are counted even if row verification
+ * is off, because the index phase sizes its sample by them. */
 static struct error *scrub_maps(
 	struct op *op, struct task_run *run, const struct task_account *account)
 {
@@ -131,7 +134,7 @@ struct arc {
 	uint64_t length;
 };
 
-/* The sample that the share can verify in one round. */
+/* Returns the largest sample of accounts that this part can verify at `rate` in one scrub. */
 static struct arc choose_arc(const struct task_run *run, enum scrub_sample sample, uint64_t rate)
 {
 	struct scrub_share *share = run->share;
@@ -156,8 +159,9 @@ static bool is_in_share(const struct scrub_share *share, struct arc arc, struct 
 	       (uint32_t)((uint32_t)hash - arc.start) < arc.length;
 }
 
-/* Finds the share's next account, by listing about as many accounts as that should take. If the
- * listing has no account of the share, the last listed account is returned with is_here false. */
+/* Finds the next account that is in this part's share and in `arc`. It lists about as many accounts
+ * as lie between two such accounts. If none of those qualifies, the last one is returned with
+ * is_here false. */
 static struct error *next_of_share(
 	struct op *op, struct task_run *run, struct arc arc, struct task_account *ret_next)
 {
@@ -191,7 +195,8 @@ static struct error *scrub_next(struct op *op, struct task_run *run, uint64_t ra
 	if (next.is_here)
 		TRY(scrub(op, run, &next));
 	task_set_cursor(run, next.key);
-	/* An empty account has a cost too. The runner notices a stop after the step. */
+	/* Each account counts as one row for pacing, because an empty account has a cost too. The
+	 * result is ignored, because the runner checks for cancellation after the step. */
 	if (run->pace)
 		(void)run->pace(run->pace_context, 1);
 	return NULL;

@@ -18,7 +18,7 @@
 /* How often the scrub and its parts poll each other's state. */
 #define LOOK_EVERY_NS NS_PER_S
 
-/* The cursor of both kinds, and the input of a part. */
+/* The cursor of the tasks `scrub` and `scrub-part`, and the input of `scrub-part`. */
 struct progress {
 	struct uuid scrub;
 	struct scrub_share share;
@@ -153,7 +153,8 @@ static struct error *begin_round(struct op *op, struct task_run *run, struct pro
 		if (err && err->kind != ERR_LIMIT)
 			return err;
 	}
-	/* A scrub that began undivided, before an upgrade, starts again. */
+	/* The counts are reset, because a scrub that an earlier release began undivided starts
+	 * again here. */
 	memset(run->counts, 0, sizeof(run->counts));
 	return NULL;
 }
@@ -201,7 +202,8 @@ static struct error *claim(struct op *op, struct task_run *run, struct progress 
 	return err && (err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND) ? NULL : err;
 }
 
-/* After the last part, the samples move on by what every part has covered. */
+/* Moves on to the next part. After the last part, each sample's start advances by the shortest arc
+ * that any part has covered, so that the next scrub skips no account. */
 static void end_part(struct progress *p)
 {
 	p->share.number++;

@@ -8,8 +8,9 @@
 #include "base/fair_share.h"
 #include "storage/schema/tenant_ref.h"
 
-/* How long a task may keep its worker while a task that has yielded before is waiting. Resuming has
- * a cost, such as a new connection. A task that has never run does not wait for this time. */
+/* How long a task may keep its worker while another tenant's task waits to resume. Frequent
+ * switches would be wasteful, because resuming has a cost, such as a new connection. A tenant whose
+ * waiting tasks have never run gets the worker at once. */
 #define TIME_SLICE_US (60 * US_PER_S)
 
 static bool is_tenants(const struct task *task)
@@ -50,7 +51,8 @@ bool task_is_abandoned(const struct task_roster *roster, const struct task *task
 		return false;
 	if (task->lease_until_us <= roster->now_us)
 		return true;
-	/* A data directory admits one process, so this node's earlier process is dead. */
+	/* A lease of an earlier process on this node is abandoned too, because only one process can
+	 * use a data directory. */
 	return uuid_equal(task->node_id, roster->holder->node_id) &&
 	       uuid_compare(task->lease, roster->holder->born) < 0;
 }
@@ -99,7 +101,7 @@ static bool is_ready(const struct task_roster *roster, const struct task *task)
 /* ---- Whose turn it is ---- */
 
 struct load {
-	size_t busy_here;         /* workers of the holder's node, for any tenant */
+	size_t busy_here;         /* the busy workers of the holder's node, for all tenants */
 	size_t running, own_here; /* the tenant's tasks on all nodes, and on this one */
 	struct uuid served;       /* the tenant's latest lease; leases sort by time */
 };

@@ -248,7 +248,7 @@ static struct error *apply(struct op *op, struct task_run *run, const struct pla
 	return NULL;
 }
 
-/* Moves the place to the next message, if there is one. */
+/* Advances place->uid to the next existing message, or to end_uid if there is none. */
 static struct error *find_next(struct op *op, struct task_run *run, struct place *place)
 {
 	const struct applying *own = run->own;

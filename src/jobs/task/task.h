@@ -52,14 +52,15 @@ const char *task_state_name(enum task_state state);
 struct task_entry {
 	struct uuid id;
 	struct task task;
-	bool must_yield; /* set by task_write: another tenant waits for its worker */
+	bool must_yield; /* set by task_write(): another tenant needs this task's worker */
 };
 
 struct task_request {
 	struct slice kind;
 	struct slice subject; /* see struct task_subject; empty: everything */
 	uint32_t rate;        /* maximum rows per second; 0: tasks.rate */
-	struct slice source;  /* see struct task */
+	/* Where the task's data comes from, for display; empty: this server. */
+	struct slice source;
 	struct slice input;
 	/* The tenant whose share of the list and workers the task uses, or nil. */
 	struct uuid tenant;

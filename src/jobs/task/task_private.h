@@ -1,6 +1,7 @@
 #pragma once
 
-/* Private to jobs/task. */
+/* Declares what the files of jobs/task share: the stored task list, the state of a running task,
+ * and the steps of the task kinds. */
 
 #include "base/health.h"
 #include "users/directory/accounts.h"
@@ -16,14 +17,15 @@
 struct task_holder {
 	struct uuid node_id;
 	struct slice node;
-	/* A UUIDv7 from this process's start. An older lease of the same node belongs to a dead
-	 * process. */
+	/* A UUIDv7 that was made when this process started. A lease of the same node that is older
+	 * belongs to a dead process. */
 	struct uuid born;
 	uint64_t lease_us;
-	uint64_t keep_us;    /* how long ended tasks are kept */
-	unsigned workers;    /* the number of the node's workers, which the tenants share */
-	bool is_scrubber;    /* takes only the scrub of all accounts and its parts; no other holder
-				does */
+	uint64_t keep_us; /* how long ended tasks are kept */
+	unsigned workers; /* the number of the node's workers, which the tenants share */
+	/* The holder takes only the scrub of all accounts and its parts, which no other holder
+	 * takes. */
+	bool is_scrubber;
 	bool is_for_backups; /* takes only the kinds with `is_backup` */
 	bool starts_threads; /* takes only the kinds with `has_own_thread` */
 };
@@ -40,13 +42,13 @@ MUST_CHECK struct error *task_take(struct op *op, struct engine *engine,
 MUST_CHECK struct error *task_write(struct op *op, struct engine *engine,
 	const struct task_holder *holder, struct task_entry *inout_task, bool *ret_lost);
 
-/* Only renews the lease. It does nothing if another holder has it. */
+/* Renews the lease without writing progress. It does nothing if another holder has the lease. */
 MUST_CHECK struct error *task_renew(struct op *op, struct engine *engine,
 	const struct task_holder *holder, struct uuid id, struct uuid lease);
 
 /* ---- sharing.c ---- */
 
-/* The list as one node sees it. */
+/* The task list, and the holder for which a task is to be chosen. */
 struct task_roster {
 	const struct task_entry *tasks;
 	size_t count;
@@ -57,10 +59,11 @@ struct task_roster {
 /* Returns true if the task is stored as running, but its node has gone. */
 bool task_is_abandoned(const struct task_roster *roster, const struct task *task);
 
-/* ERR_LIMIT if the list has no place for the task. */
+/* Fails with ERR_LIMIT if the list is full, or the task's tenant has used up its share of the
+ * list. */
 MUST_CHECK struct error *task_check_room(struct op *op, const struct task_entry *tasks,
 	size_t count, const struct task *task, bool is_reserved);
-/* The task that the holder takes next; NULL if there is none. */
+/* Returns the task that the holder should take next, or NULL if there is none. */
 const struct task_entry *task_choose(const struct task_roster *roster);
 /* Should this running task return to the list, so that another tenant gets its worker? */
 bool task_must_yield(const struct task_roster *roster, const struct task *task);
@@ -73,8 +76,9 @@ struct task_run {
 	struct accounts *accounts;
 	struct search *search; /* NULL: there is no index */
 	const struct task_kind *kind;
-	const struct task *task; /* as it was when it was taken; the progress is below */
-	/* Where the next step starts, on the heap. A successful step advances it. */
+	const struct task *task; /* the stored task, as it was when this run took it */
+	/* The position at which the next step starts. A successful step advances it. The buffer is
+	 * on the heap. */
 	struct buf cursor;
 	uint64_t counts[TASK_COUNTS_MAX];
 	struct buf findings;
@@ -83,7 +87,8 @@ struct task_run {
 	/* For a backup: the content store below compression and encryption. */
 	struct blob_store *stored;
 	void *own; /* private to the kind */
-	/* See struct repair_scope. */
+	/* Called with the number of rows that a step handles, and may sleep to keep the rate. It
+	 * returns false if the task must stop. May be NULL. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 	uint64_t *rate; /* a step may set it to replace tasks.rate; NULL if nothing paces the run */
@@ -97,13 +102,13 @@ void task_set_cursor(struct task_run *run, struct slice cursor);
 struct task_account {
 	bool found;
 	struct account_id account;
-	struct slice key;     /* the `after` for the next account */
+	struct slice key;     /* pass it as `after` to find the next account */
 	struct slice address; /* the account's id if the address is unreadable */
 	bool is_here;         /* the account exists, and its home is this data centre */
 };
 
-/* Finds the account after the key `after`. A task for one account yields that one, and then
- * none. */
+/* Finds the next account after the key `after`. If the task's subject is one account, only that
+ * account is found. */
 MUST_CHECK struct error *task_next_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *ret_next);
 
@@ -112,8 +117,8 @@ MUST_CHECK struct error *task_next_account(
 MUST_CHECK struct error *task_next_stored_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *next);
 
-/* The step of a task that takes one account at a time. It visits the next account if that is at
- * home here, and then moves the cursor past it. */
+/* Does one step of a task that handles one account in each step. It calls `visit` for the next
+ * account if this data centre is its home, and then moves the cursor past the account. */
 MUST_CHECK struct error *task_visit_next_account(struct op *op, struct task_run *run,
 	struct error *(*visit)(struct op *, struct task_run *, const struct task_account *),
 	bool *ret_more);
@@ -130,18 +135,19 @@ MUST_CHECK struct error *task_account_failed(struct op *op, struct task_run *run
 
 struct account_repair_report;
 
-/* Adds the repair of one account to the report of a `solve` run. `err` is its outcome. */
+/* Adds the counts and findings of one account's repair to the task's report. `err` is the result of
+ * that repair. */
 MUST_CHECK struct error *task_report_repairs(struct op *op, struct task_run *run,
 	const struct task_account *account, const struct account_repair_report *report,
 	struct error *err);
 
-/* The position of a count in the kind's report; -1 if the kind has no such count. */
+/* Returns the index of the counter with this name, or -1 if the kind has no such counter. */
 int task_count_index(const struct task_kind *kind, const char *name);
 
 /* ---- phases.c ---- */
 
 struct task_phase {
-	const char *kind; /* NULL ends the list */
+	const char *kind; /* the task kind that the phase runs; NULL ends the list */
 	/* Replaces the kind's own step function. May be NULL. */
 	struct error *(*step)(struct op *op, struct task_run *run, bool *ret_more);
 	bool needs_index;
@@ -152,23 +158,27 @@ void task_phases_end(struct task_run *run);
 
 /* ---- scrub.c ---- */
 
-/* The phases that verify each message, of which a divided scrub covers a sample. */
+/* The scrub phases that verify each message. A scrub that is divided among a cluster's nodes runs
+ * them only on a sample of the accounts. */
 enum scrub_sample { SAMPLE_ROWS, SAMPLE_INDEX, SAMPLE_COUNT };
 
-/* Accounts lie on a circle of this many points, by their hash. A sample is an arc of it. */
+/* An account's hash places it on a circle of this many points. A sample consists of the accounts on
+ * one arc of that circle. */
 #define SCRUB_CIRCLE (UINT64_C(1) << 32)
 
 /* The accounts of one part of a divided scrub. */
 struct scrub_share {
 	uint8_t number, count; /* this part's number, from 0, and the number of parts */
-	uint64_t messages;     /* counted by the first phase, plus a fixed cost for each account */
+	/* The number of messages in these accounts, which the first phase counts. Each account adds
+	 * a few for its fixed cost. */
+	uint64_t messages;
 	uint32_t starts[SAMPLE_COUNT];
-	uint64_t arcs[SAMPLE_COUNT]; /* each sample's shortest arc in this round */
+	uint64_t arcs[SAMPLE_COUNT]; /* for each sample, the shortest arc that a part has covered */
 };
 
 extern const struct task_phase task_scrub_phases[], task_scrub_part_phases[];
 
-/* False if the settings turn every part of the scrub off. */
+/* Returns false if the settings turn every phase of the scrub off. */
 bool task_scrub_is_enabled(const struct search *search);
 
 /* ---- scrub_parts.c ---- */
@@ -191,8 +201,8 @@ static inline bool task_is_scrub_part(const struct task *task)
 
 /* ---- damage.c ---- */
 
-/* Records the damage that a repair of these `parts` has found or ruled out. `err` is its outcome.
- */
+/* Records the damage that a repair has found or ruled out. `parts` has the enum repair_part bits
+ * that the repair covered, and `err` is its result. */
 MUST_CHECK struct error *task_record_damage(struct op *op, struct task_run *run,
 	struct account_id account, unsigned parts, const struct account_repair_report *report,
 	const struct error *err);
@@ -216,7 +226,7 @@ extern struct task_intervals task_intervals;
 /* The state of the periodic submissions. Zero-initialise it. */
 struct task_schedule {
 	uint64_t check_ns[TASK_PERIODIC_KINDS];
-	/* As of the last check; 0: the kind is off. */
+	/* Each kind's interval at the last check, or 0 if the kind is turned off. */
 	_Atomic uint64_t interval_ms[TASK_PERIODIC_KINDS];
 };
 

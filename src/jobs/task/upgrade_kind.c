@@ -89,7 +89,8 @@ static struct error *needs_task(struct op *op, struct mail_store *store, bool *r
 	for (size_t i = 0; i < count && !*ret_needs; i++) {
 		struct account_id account;
 		bool is_done = false;
-		/* The task reports an account that cannot be read. */
+		/* An account that cannot be read counts as needing the task, which then reports the
+		 * error. */
 		*ret_needs = account_of_partition(keys[i], &account) &&
 			     (is_current(op, store, account, &is_done) || !is_done);
 	}

@@ -86,7 +86,8 @@ static struct error *add_listed(struct op *op, void *context, const struct vault
 {
 	struct task_run *run = context;
 	struct vault_work *own = run->own;
-	/* The list includes mail that could not be compared with the search terms. */
+	/* A purge keeps a message that could not be compared with the search terms, although the
+	 * listing includes it. */
 	if (own->is_purge && message->is_unreadable && own->request.filter.term_count) {
 		run->counts[FAILED]++;
 		task_add_finding(run,
@@ -206,7 +207,8 @@ struct error *task_purge_step(struct op *op, struct task_run *run, bool *ret_mor
 	const size_t count = MIN_OF(own->left, (size_t)PURGED_TOGETHER);
 	*ret_more = count != 0;
 	if (!count) {
-		/* The index may still have the texts, if the expunges wait for a batch. */
+		/* Updates the search index now. It may still have the text of the purged mail,
+		 * because expunges are indexed in batches. */
 		search_account_changed(run->search, own->request.account);
 		return vault_purge_finish(op, run->store, own->request.account);
 	}
