@@ -28,7 +28,7 @@ struct admin_context {
 	const struct auth_backend *auth;
 	struct mail_store *store;
 	struct ledger *ledger;
-	struct blob_store *raw_content; /* for jobs/copy */
+	struct blob_store *raw_content; /* the content as stored, which jobs/copy reads */
 	struct search *search;          /* NULL: there is no index */
 	struct consumers *consumers;
 	struct checkpoints *checkpoints;
@@ -41,12 +41,13 @@ struct admin_context {
 	const struct delivery_service *delivery;
 	struct net *net;
 	const struct client_setup *clients;
-	const struct http_document *documents; /* the self-service listeners serve them too */
+	/* Public documents, which the self-service listeners serve too. */
+	const struct http_document *documents;
 	const char *version;
 	const char *engine;
 	const char *durability; /* what a failover of the database risks; may be NULL */
-	/* Returns a text on what the health check does not cover here, or NULL. The pointer is NULL
-	 * until the node has started. */
+	/* Returns a text that lists the safeguards which are turned off, or NULL. The function
+	 * pointer is NULL until the node has started. */
 	const char *(*promises_off)(struct arena *arena);
 	/* Returns a notice if mail from the internet is not filtered, or NULL. The pointer is NULL
 	 * until the node has started. */
@@ -54,7 +55,7 @@ struct admin_context {
 	bool has_levels; /* the engine has consistency levels (consistency/levels.h) */
 	bool (*is_ready)(void *context);
 	void *ready_context;
-	/* Adds the problems that need attention. */
+	/* Adds the node's health findings to the report. */
 	void (*find_faults)(struct op *op, void *context, struct health_report *report);
 	void *faults_context;
 };

@@ -35,8 +35,8 @@ bool acme_is_served(void)
 	return addresses != NULL;
 }
 
-/* The read blocks the listener's own thread, so outside clients can cause at most one read at a
- * time. */
+/* Looks up the response to a challenge. The lookup blocks the listener's only thread, so outside
+ * clients can cause at most one read of the store at a time. */
 static unsigned find_answer(
 	struct op *op, struct acme_server *server, struct slice path, struct slice *ret_text)
 {
@@ -53,7 +53,8 @@ static unsigned find_answer(
 	return MHD_HTTP_SERVICE_UNAVAILABLE;
 }
 
-/* A response in the first call closes the connection, so no body is ever read. */
+/* The response is queued in libmicrohttpd's first call for a request. That closes the connection,
+ * so no body is ever read. */
 static enum MHD_Result take_request(void *context, struct MHD_Connection *connection,
 	const char *url, const char *method, const char *version, const char *upload,
 	size_t *upload_len, void **state)

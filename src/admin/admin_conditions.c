@@ -10,9 +10,9 @@
 
 #define LOCK_COUNT 64
 
-/* These locks keep a conditional change on this node from coming between the check and the write of
- * another. A lock is chosen by the route's path, so that a slow account does not hold up the
- * changes of aliases. */
+/* These locks make the check and the write of a conditional change atomic against other conditional
+ * changes on this node. A lock is chosen by the route's path, so that a slow account does not hold
+ * up the changes of aliases. */
 static struct mutex change_locks[LOCK_COUNT] = {[0 ... LOCK_COUNT - 1] = MUTEX_INIT};
 
 static const struct admin_route *sibling(const struct admin_route *route, const char *method)

@@ -117,7 +117,8 @@ static bool read_arguments(struct admin_request *request)
 	return !reader.is_broken;
 }
 
-/* An empty header, as from an unset variable, must not count as an absent header. */
+/* Returns the header's value, with a NULL ptr only if the header is absent. An empty header, as
+ * from a script's unset variable, must not make the request unconditional. */
 static struct slice condition(struct MHD_Connection *connection, const char *name)
 {
 	const char *value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);

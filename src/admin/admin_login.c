@@ -246,9 +246,9 @@ static struct error *find_token_maker(
 	return NULL;
 }
 
-/* The link's creator must have had the same authenticator since before the link was made. A
- * lockdown removes the authenticator, so an intruder's links stay void after the user is enabled
- * again. */
+/* Sets *ret_maker if the user who created the link may still use the console, and has had the same
+ * authenticator since before the link was made. A lockdown removes the authenticator, so an
+ * intruder's links stay void after the user is enabled again. */
 static struct error *find_user_maker(
 	struct admin_request *request, const struct user_link *link, struct admin_caller *ret_maker)
 {
@@ -267,8 +267,8 @@ static struct error *find_user_maker(
 		       : NULL;
 }
 
-/* The checks are the same as for the creator's own request, so they run with the creator as the
- * caller. */
+/* Checks whether `maker` may change the user at `address`, by running the usual checks with `maker`
+ * as the request's caller. */
 static struct error *check_as(
 	struct admin_request *request, struct admin_caller maker, struct slice address)
 {
@@ -370,7 +370,8 @@ struct error *admin_log_in_administrator(struct admin_request *request)
 			"this address had another owner; an administrator must run holdfastctl "
 			"user confirm-rights");
 
-	/* Anyone who knows the mail password can enrol an authenticator. */
+	/* The authenticator must be confirmed, because anyone who knows the mail password can enrol
+	 * one. */
 	TRY(totp_is_confirmed(
 		&request->op, request->context->accounts, user.account, &is_confirmed));
 	if (!is_confirmed)

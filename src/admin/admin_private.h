@@ -26,9 +26,9 @@ enum admin_scope {
 	ADMIN_PATH_DOMAIN, /* the third path segment is a domain or an address */
 	/* The query parameter "domain"; the handler applies the token's domain. */
 	ADMIN_QUERY_DOMAIN,
-	ADMIN_BODY_DOMAIN,  /* the body's field "address" */
+	ADMIN_BODY_DOMAIN,  /* the body's field "address" has the domain */
 	ADMIN_SCOPE_IS_OWN, /* the handler reveals nothing of other domains */
-	ADMIN_TENANT,       /* as above for a tenant's token; a domain's token is refused */
+	ADMIN_TENANT,       /* like ADMIN_SCOPE_IS_OWN, but a token for one domain is refused */
 };
 
 /* The authenticated caller. */
@@ -72,7 +72,7 @@ struct admin_request {
 	struct admin_history *history;
 	struct http_work *work;
 	struct admin_pool *pool; /* the pool that `work` belongs to */
-	uint64_t share_key;      /* of the caller, as in base/fair_share.h */
+	uint64_t share_key;      /* identifies the caller's share of the pool (base/fair_share.h) */
 	bool is_waiting;         /* waits for its tenant's share of the pool; the caller is known */
 	bool is_local;
 	bool is_self_service; /* the request came to a self-service listener */
@@ -101,7 +101,7 @@ struct admin_request {
 	unsigned status;       /* 0: the route's status */
 	const char *location;  /* the Location of a created item; NULL: none */
 	const char *etag;      /* NULL: none */
-	const char *warning;   /* about a request that succeeded; NULL: none */
+	const char *warning;   /* a warning to send with a successful response; NULL: none */
 	const char *pass;      /* for the header Holdfast-Code, as in admin_login.h */
 	const char *challenge; /* the WWW-Authenticate header of a 401 */
 	const char *allow;     /* the Allow header of a 405 */
@@ -233,7 +233,8 @@ MUST_CHECK struct error *admin_require_backup(struct admin_request *request);
 void admin_answer_task(struct admin_request *request, const struct task_entry *entry);
 extern const struct admin_field admin_task_fields[];
 
-/* Submits the task for the tenant of its subject, and answers {"id": …}. */
+/* admin_submit_task() submits the task for the tenant of its subject, and answers {"id": …}, which
+ * these fields describe. */
 extern const struct admin_field admin_task_id_fields[];
 MUST_CHECK struct error *admin_submit_task(
 	struct admin_request *request, const struct task_request *task);

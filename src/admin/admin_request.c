@@ -24,7 +24,8 @@ static const struct {
 	unsigned status;
 	bool shows_message; /* if false, the client gets `standard`; details are only logged */
 	const char *standard;
-	bool says_unchanged; /* reports that nothing changed, unless the request may have written */
+	/* The text adds "nothing was changed", unless the request may have written. */
+	bool says_unchanged;
 } answers[] = {
 	[ERR_INVALID] = {MHD_HTTP_UNPROCESSABLE_CONTENT, true, "invalid request"},
 	[ERR_DENIED] = {MHD_HTTP_FORBIDDEN, true, "not allowed"},
@@ -398,8 +399,8 @@ void admin_refuse(struct admin_request *request, unsigned status, const char *de
 	write_json(request, "application/problem+json");
 }
 
-/* An error's kind describes only the last request to a store, so the operation records whether its
- * earlier requests may have written. */
+/* Returns the error's text for the client. The error's kind describes only the last request to a
+ * store, so op.may_have_written decides whether the text warns of a partial change. */
 static const char *explain(struct admin_request *request, const struct error *err)
 {
 	struct arena *arena = &request->op.arena;

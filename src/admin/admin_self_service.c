@@ -118,8 +118,8 @@ struct error *self_service_run(struct admin_request *request)
 	if (!route || !route->notice)
 		return admin_run_conditionally(request);
 
-	/* These reads come first, so that their failure cannot leave a change without its notice.
-	 */
+	/* The user and the recovery address are read before the change, so that a failed read
+	 * cannot leave a change without its notice. */
 	TRY(admin_path_user(request, &user));
 	TRY(recovery_address_get(
 		&request->op, request->context->accounts, user.account, &recovery));

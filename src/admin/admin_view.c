@@ -60,7 +60,7 @@ bool admin_view_has(struct admin_view *view, struct uuid recorded, struct slice 
 
 	if (view->name.len && written_us < uuid_made_at_us(view->tenant))
 		return false;
-	/* Some records have their time in milliseconds. */
+	/* The times are compared in milliseconds, because some records are no more precise. */
 	return read_domain(view, domain_of_name(address)) &&
 	       written_us / 1000 >= view->last.created_us / 1000 &&
 	       (has_account || !view->last.is_elsewhere);

@@ -38,7 +38,7 @@ static struct error *list_alias_targets(struct james_call *call)
 	return list.err;
 }
 
-/* Answers with the entries that have the first name of the path among their targets. */
+/* Answers with the addresses of the list's entries whose targets include call->names[0]. */
 static struct error *answer_sources(
 	struct james_call *call, struct james_list list, bool wants_groups, const char *as)
 {

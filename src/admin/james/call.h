@@ -18,7 +18,7 @@ struct james_call {
 	unsigned status;   /* of the response; initially the route's */
 	unsigned failure;  /* the HTTP status of the last error */
 	bool has_changed;  /* an internal request has changed something */
-	uint64_t again_ns; /* see james_answer */
+	uint64_t again_ns; /* when to run the request again, as james_answer() returns it */
 };
 
 enum james_flag {

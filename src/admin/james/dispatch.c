@@ -116,7 +116,8 @@ static size_t count_parts(const struct admin_request *request)
 	return request->part_count - (!is_strict && !request->parts[request->part_count - 1].len);
 }
 
-/* Fills in the call's names. */
+/* Returns true if the request's path matches the route's, and stores the segment for each * in
+ * call->names. */
 static bool path_matches(struct james_call *call, const struct james_route *route)
 {
 	const struct admin_request *request = call->request;

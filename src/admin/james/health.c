@@ -18,8 +18,8 @@ struct check {
 	(CONCERN(STORAGE) | CONCERN(READ_LEVEL) | CONCERN(WRITE_LEVEL) | CONCERN(DELETE_LEVEL) | \
 		CONCERN(UNCERTAIN))
 
-/* The first two components cover everything, and only they are listed. The other components are
- * James's names for parts of those two. */
+/* Only the first two components are listed, because together they cover all checks. The others let
+ * a client ask for a part of those checks by James's name for it. */
 #define LISTED 2
 static const struct component {
 	const char *name;

@@ -66,8 +66,8 @@ static struct error *reindex_message(struct james_call *call)
 	const struct slice text = call->names[0];
 	struct uuid id;
 	TRY(james_require(call, "task", "reIndex"));
-	/* This request refuses a token for one domain, which must not learn of other domains'
-	 * messages. */
+	/* GET /v1/status serves as the permission check. It refuses a token for one domain, which
+	 * must not learn of other domains' messages. */
 	TRY(james_v1(call, V1("GET", "status"), NULL));
 	if (!uuid_parse(slice_from(text, slice_starts_with(text, SLICE("M"))), &id))
 		return james_fail(call, 400, "that is no id of a message");
@@ -128,7 +128,8 @@ static struct error *confirm_expiry(struct james_call *call)
 {
 	const bool is_vault = strcmp(call->route->path, "deletedMessages") == 0;
 	TRY(james_require(call, "scope", "expired"));
-	/* This request refuses a token for one domain. */
+	/* GET /v1/status serves as the permission check, because it refuses a token for one
+	 * domain. */
 	TRY(james_v1(call, V1("GET", "status"), NULL));
 	return james_record_task(call,
 		is_vault ? "deleted-messages-blob-store-based-garbage-collection"

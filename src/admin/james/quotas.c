@@ -89,8 +89,9 @@ static double max_ratio(const json_t *user)
 	return MAX_OF(ratio(user, "bytes"), ratio(user, "count"));
 }
 
-/* /v1 reports a limit in force of 0 both for James's -1 and for no limit, so the user's own quota
- * must decide which of the two applies. */
+/* Replaces an inherited limit with the user's limit in force. /v1 reports that limit as 0 both if
+ * it is explicitly unlimited (James's -1) and if none is set, so the user's own quota is read in
+ * that case. */
 static void compute_limit(
 	json_t *inherited, const char *name, const json_t *user, const char *field)
 {

@@ -103,7 +103,8 @@ static struct error *delete_data_of_domain(struct james_call *call)
 					 "failedUsers")));
 }
 
-/* Each address that the user may send as has an identity. */
+/* Lists the addresses that the user may send as. They are taken from the identities, because each
+ * such address has one. */
 static struct error *list_senders(struct james_call *call)
 {
 	struct james_list list = {V1("GET", "users/*/identities", {USER(call)}), "identities"};

@@ -25,7 +25,8 @@ static struct error *send_request(
 	struct james_call *call, const struct james_v1 *v1, struct slice after, json_t **ret_reply)
 {
 	struct admin_request *outer = call->request;
-	/* With a content type set, the reply is not serialised. */
+	/* The inner request gets a content type, which keeps admin_answer() from serialising its
+	 * JSON reply. */
 	struct admin_request inner = {.context = outer->context,
 		.tokens = outer->tokens,
 		.history = outer->history,

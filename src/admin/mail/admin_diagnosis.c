@@ -98,8 +98,9 @@ static void add_unchecked(struct diagnosis *d, const char *text)
 
 /* ---- Refusals ---- */
 
-/* The envelope sender counts only for the operator, because anyone can forge a sender. Forwarded
- * mail does not count, because the targets of a user's forward are private. */
+/* Returns true if the event is about mail that the domain has sent to another server. The mail is
+ * attributed by its login; the envelope sender, which can be forged, is used only if the operator
+ * asks. Forwarded mail is excluded, because the targets of a user's forward are private. */
 static bool is_own_outbound(struct diagnosis *d, uint64_t at_us, const struct mail_event *event)
 {
 	if (!uuid_is_nil(event->account) || !slice_equal(event->recipient, event->target))
@@ -208,7 +209,7 @@ static void judge_records(struct diagnosis *d)
 	struct resolver *resolver = d->request->context->resolver;
 	for (size_t i = 0; i < d->dns.count; i++) {
 		const struct domain_record *record = &d->dns.records[i];
-		if (!i) /* The MX records come first, and have one result. */
+		if (!i) /* The MX records come first, and share one status. */
 			judge(d, FROM_DNS, WEIGHT_INBOUND_RECORD, NULL, record);
 		else if (record->purpose == RECORD_SPF)
 			judge(d, FROM_DNS, WEIGHT_SENDING_RECORD, "spf", record);

@@ -54,7 +54,8 @@ static const struct admin_field records_fields[] = {
 
 /* ---- This node ---- */
 
-/* Receiving servers never see a private address (RFC 1918, RFC 6598, RFC 4193). */
+/* Returns true for a private address (RFC 1918, RFC 6598, RFC 4193), which receiving servers never
+ * see. */
 static bool is_behind_nat(const struct ip_address *address)
 {
 	const uint8_t first = address->bytes[0], second = address->bytes[1];
@@ -101,7 +102,8 @@ static void add_origins(struct arena *arena, const struct route *route, struct s
 		*ARENA_PUSH(arena, *origins, *count) = origin_of(route, AF_INET6, host);
 }
 
-/* A route that only rules choose counts if it names its senders. */
+/* Returns true if the route may carry mail from the domain. A route that only rules can choose is
+ * considered only if it names its senders. */
 static bool takes_mail_from(const struct route *route, struct slice domain)
 {
 	struct route for_all = {.senders = route->senders};
@@ -137,7 +139,8 @@ struct error *admin_domain_dns_describe(struct op *op, struct accounts *accounts
 	}
 	if (!takes_all)
 		add_origins(&op->arena, &routes->fallback, dns->host, &origins, &count);
-	/* The other routes still count, because they take the mail that was queued earlier. */
+	/* The tenant's route is added to the other routes, because those still carry the mail that
+	 * was queued before the tenant got its route. */
 	if (of_tenant)
 		add_origins(&op->arena, of_tenant, dns->host, &origins, &count);
 

@@ -10,8 +10,8 @@
 #include "base/time_text.h"
 #include "mail/undo/journal.h"
 
-/* The journal is read from this much earlier, because the commit precedes the entry of the mail
- * log, and may have happened on another node. */
+/* The journal is read from this long before the mail log's entry, because the commit precedes that
+ * entry, and may have been timed by another node's clock. */
 #define MARGIN_US (60 * US_PER_S)
 #define READING_TIME_NS (3 * NS_PER_S)
 #define EVENTS_MAX 10000

@@ -1,4 +1,7 @@
-/* The route that searches the mail log, and puts its entries into words. */
+/* The route that searches the mail log by sender, recipient and subject. Each matching event is
+ * described in a sentence, to which admin_mail_history.c adds what happened to a filed message
+ * later. A caller who is restricted to some domains gets only the events of those domains, without
+ * the fields that are private to others. */
 
 #include <stdlib.h>
 
@@ -73,7 +76,7 @@ struct finding {
 	struct admin_view view;
 	size_t limit;
 	json_t *events;
-	struct arena *kept; /* outlasts a page of the log */
+	struct arena *kept; /* an arena for `filed`, which must outlast each page of the log */
 	struct filed_mail *filed;
 	size_t filed_count;
 };
@@ -83,8 +86,9 @@ static bool is_in(struct slice address, struct slice domains)
 	return slice_find_char(address, '@') < address.len && domain_set_has(domains, address);
 }
 
-/* The log does not record whose forward was followed, and an alias may lead to a forward in another
- * domain, so the recipient is resolved again. */
+/* Returns true if an address in the caller's domains forwards to the event's target. The recipient
+ * is resolved again, because the log does not record whose forward was followed, and an alias may
+ * lead to a forward in another domain. */
 static bool is_own_forward(const struct finding *f, const struct mail_event *event)
 {
 	struct admin_request *request = f->request;
@@ -107,7 +111,8 @@ static bool has_tenant_ids(const struct mail_event *event)
 	       !uuid_is_nil(event->tenants.target);
 }
 
-/* An entry without any tenant id is the operator's. */
+/* Returns true if `address`, whose tenant the event gives as `recorded`, belongs to the caller. An
+ * event without any tenant id belongs to the operator. */
 static bool is_own(struct finding *f, uint64_t at_us, const struct mail_event *event,
 	struct uuid recorded, struct slice address, bool has_account)
 {
@@ -117,8 +122,8 @@ static bool is_own(struct finding *f, uint64_t at_us, const struct mail_event *e
 	       admin_view_has(&f->view, recorded, address, at_us, has_account);
 }
 
-/* The sender's or an alias's domain sees a refusal, but must not learn who has blocked the sender.
- */
+/* Returns true if the event names a drop list that belongs to another domain. The caller may see
+ * such a refusal, but must not learn who has blocked the sender. */
 static bool names_foreign_drop_list(const struct finding *f, const struct mail_event *event)
 {
 	struct slice owner;
@@ -280,7 +285,7 @@ static bool take_event(void *context, uint64_t at_us, struct mail_event *event)
 	return json_array_size(f->events) < f->limit;
 }
 
-/* Users paste addresses with a display name, such as "Ann <ann@example.net>". */
+/* Strips the display name, because users paste addresses such as "Ann <ann@example.net>". */
 static struct slice without_name(struct slice text)
 {
 	const size_t open = slice_find_char(text, '<'), close = slice_find_char(text, '>');

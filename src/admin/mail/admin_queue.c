@@ -1,4 +1,6 @@
-/* Routes for the mail queue. */
+/* The routes that list and show queued mail, and that flush, hold, release, delete or bounce it. A
+ * change applies to the mail that matches a filter, one page in each request, and can be tried as a
+ * dry run. A tenant sees only its own mail, and can change only the mail that it has held. */
 
 #include "admin/mail/admin_queue.h"
 

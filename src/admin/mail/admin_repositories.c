@@ -138,8 +138,8 @@ static struct error *list(struct admin_request *request)
 	return NULL;
 }
 
-/* The mail's header and our Received field link the new log entries to the mail's earlier
- * entries. */
+/* Records the deletion in the mail log. The mail's header and our Received field are read, so that
+ * the new entries are linked to the mail's earlier entries. */
 static void log_deletion(struct admin_request *request, const struct repository_mail *mail)
 {
 	struct op *op = &request->op;

@@ -46,8 +46,8 @@ static bool is_own(const struct owner *owner, const struct queue_item *item)
 	       uuid_equal(item->envelope.login_tenant.id, owner->tenant.id);
 }
 
-/* The submission is checked, because the queue drops the mail of a cancelled submission only a
- * moment later. */
+/* Checks whether the item's JMAP submission is cancelled. The queue still has such a mail for a
+ * moment after the cancellation. */
 static struct error *is_cancelled(
 	struct admin_request *request, const struct queue_item *item, bool *ret_is)
 {
@@ -131,7 +131,8 @@ static struct error *list(struct admin_request *request)
 	return NULL;
 }
 
-/* A recipient on hold would still get a cancelled mail once the hold ends. */
+/* Returns true if a recipient is on hold. Such a recipient would still get a cancelled mail once
+ * the hold ends. */
 static bool has_held_recipient(const struct queue_item *items, size_t count)
 {
 	const struct queue_filter held = {.phase = PHASE_HELD};

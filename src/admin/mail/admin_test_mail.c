@@ -58,7 +58,8 @@ static struct error *send_test_mail(struct admin_request *request)
 	struct submission_recipient to = {.given.address = admin_text_field(request, "to")};
 	struct user_info user;
 	TRY(admin_path_user(request, &user));
-	/* submit() refuses a recipient that is no address before it uses the content. */
+	/* The recipient can go into the header unchecked, because submit() refuses an invalid
+	 * address before it uses the content. */
 	const char *content = arena_printf(&op->arena,
 		"From: <" SLICE_FMT ">\r\nTo: <" SLICE_FMT ">\r\nSubject: Test mail\r\n\r\n"
 		"An administrator sent this mail to test the server %s.\r\n",

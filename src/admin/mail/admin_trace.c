@@ -38,9 +38,9 @@ struct trace_position {
 struct trace {
 	struct admin_request *request;
 	struct slice id;
-	struct uuid operation; /* if the id is an operation's, as in an SMTP reply */
+	struct uuid operation; /* set if `id` names an operation, as in an SMTP reply */
 	bool is_operation;
-	uint64_t name_hash; /* otherwise: the hash of the Message-ID */
+	uint64_t name_hash; /* set if `id` is a Message-ID: its hash */
 	/* The Message-ID without brackets, if an ENVELOPE has it verbatim; else empty. */
 	struct slice name;
 	uint64_t until_ns;
@@ -229,7 +229,8 @@ static struct error *tell_index(struct trace *trace, const struct location *loca
 		add_step(trace, 0, "index", "none", "searches read the mail itself");
 		return NULL;
 	}
-	/* The index's cursor may lag if the later changes did not affect the index. */
+	/* A complete index has the message even if its cursor lags, which happens when the later
+	 * changes did not affect the index. */
 	bool is_whole = !status.is_waiting && status.indexed == status.messages;
 	bool is_in = is_whole || status.cursor >= location->message->modseq;
 	add_step(trace, 0, "index", is_in ? "indexed" : "waits",
@@ -293,8 +294,8 @@ static bool is_over(struct trace *trace, struct trace_position next)
 	return trace->is_cut;
 }
 
-/* An operation stores one message in an account. Once that message is found, only its copies can
- * match. */
+/* Returns true if the message cannot be the traced mail. An operation stores only one message in an
+ * account, so once that message is found, only its copies can match. */
 static bool is_another(const struct trace *trace, const struct message *message)
 {
 	return !may_be(trace, message) ||

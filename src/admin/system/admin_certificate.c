@@ -82,7 +82,8 @@ static struct error *list_names(struct admin_request *request)
 	size_t count = 0;
 	TRY(find_names(request, &names, &count));
 	enum record_status *found = ARENA_ARRAY(&request->op.arena, enum record_status, count);
-	/* Every node answers challenges, so the shared name may lead to a load balancer. */
+	/* With acme.listen, the name that all nodes share need not resolve to this node. It may
+	 * lead to a load balancer, because every node answers challenges. */
 	const bool has_shared_name = acme_is_served() && count > 1 &&
 				     slice_equal(names[1], request->context->clients->host);
 	const struct error *err = host_names_check(&request->op, request->context->resolver, names,

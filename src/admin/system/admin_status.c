@@ -291,8 +291,8 @@ static struct error *walk(
 		struct arena_mark mark = arena_mark(&op->arena);
 		TRY(audit_page(op, audit, &cursor->at, &count, &cursor->report));
 		arena_release(&op->arena, mark);
-		/* The clock starts after the first page, which may have had to read all collection
-		 * candidates. */
+		/* The time budget starts after the first page, which may have had to read all
+		 * collection candidates. */
 		until_ns = until_ns ? until_ns : clock_monotonic_ns() + AUDIT_NS;
 	} while (count && clock_monotonic_ns() < until_ns);
 	const struct audit_report *report = &cursor->report;

@@ -83,7 +83,8 @@ static struct error *answer_copy(struct admin_request *request)
 		message.step >= COPY_STEP_COUNT || message.position.len > UINT16_MAX)
 		return op_fail(op, ERR_INVALID, "the request cannot be decoded");
 
-	/* The operator needs the reason, which the response to other kinds of error leaves out. */
+	/* Any error but an outage becomes ERR_INVALID, because the operator needs its text, which
+	 * the responses to other kinds leave out. */
 	struct error *err = copy_source_answer(op, &source, &message);
 	if (err)
 		return error_is_outage(err)

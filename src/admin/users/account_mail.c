@@ -94,8 +94,9 @@ static struct delivery_mail compose(
 		.cause = request->op.id};
 }
 
-/* A recovery address must still be on another server, because its domain may have been added here
- * since, and another person could then own the address. */
+/* With `must_be_outside`, the recipient must be on another server. That is checked again for a
+ * recovery address, because its domain may have been added here since, and another person could
+ * then own the address. */
 static struct error *send_letter(struct admin_request *request, const struct letter *letter,
 	struct slice to, bool must_be_outside)
 {

@@ -193,7 +193,7 @@ static struct error *get_user(struct admin_request *request)
 	struct account_status facts = {0};
 	TRY(user_get(&request->op, request->context->accounts, NAME(request), &user));
 	TRY(mailbox_quota(&request->op, request->context->store, user.account, &quota));
-	/* A maildrop has no head, and no home. */
+	/* A maildrop has no account status to read, because it has neither a head nor a home. */
 	if (!mail_store_maildrops(request->context->store))
 		TRY(account_status_get(
 			&request->op, request->context->store, user.account, &facts));
@@ -257,8 +257,9 @@ static struct error *password_given(
 	if (!password.len == !hash.len)
 		return op_fail(&request->op, ERR_INVALID,
 			"exactly one of \"password\" and \"password_hash\" is required");
-	/* A failed login in any domain also checks the last foreign hash that was used (see
-	 * auth/password.c), so an expensive hash would slow the logins of all domains. */
+	/* A restricted caller may not set a hash. A failed login in any domain also computes the
+	 * imported hash that was last used (see auth/password.c), so an expensive hash would slow
+	 * the logins of all domains. */
 	if (hash.len && request->caller.domains.len)
 		return op_fail(&request->op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");

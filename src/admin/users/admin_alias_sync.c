@@ -71,7 +71,7 @@ struct sync {
 	size_t change_count;
 	json_t *kept, *skipped;
 	bool has_live_line;  /* the targets of some line reach a mailbox or another server */
-	bool has_sound_line; /* some line has only such targets */
+	bool has_sound_line; /* some line has no target that is a dead end */
 };
 
 static bool has_target(const struct slice *targets, size_t count, struct slice target)
@@ -159,11 +159,13 @@ static struct error *read_row(struct sync *sync, const struct sheet_row *row)
 		skip(sync, &entry, "/dev/null is no target; discard the mail with a rule");
 	else
 		TRY(read_targets(sync, row, &entry));
-	/* Postfix's tables map each mailbox to itself. */
+	/* A line that maps an address to itself is ignored. Postfix's tables have one for each
+	 * mailbox. */
 	if (entry.target_count == 1 && slice_equal(entry.targets[0], entry.address))
 		return NULL;
 
-	/* Nearly every table names the postmaster, whom `init` has made a user. */
+	/* A line for the postmaster is no error if that address is a user here. `init` creates the
+	 * user, and nearly every table has such a line. */
 	struct user postmaster = {.state = RECORD_DELETED};
 	if (slice_starts_with(entry.address, SLICE("postmaster@")))
 		TRY(user_read(op, sync->accounts, entry.address, &postmaster));
@@ -309,7 +311,8 @@ static struct error *will_be_live(
 		return NULL;
 	}
 
-	/* A catch-all that the file removes would make every name look live. */
+	/* If the file removes the domain's catch-all, only a user counts as live, because the
+	 * catch-all still makes every name resolve. */
 	if (!is_removed(sync, join_texts(sync->op, SLICE("*@"), address_domain(target))))
 		return is_live(sync, target, ret_will);
 	struct error *err = user_get(sync->op, sync->accounts, target, &(struct user_info){0});
@@ -415,8 +418,8 @@ static struct error *store_change(struct sync *sync, const struct entry *entry)
 	if (entry->action == ACTION_REMOVE)
 		return alias_empty(op, sync->accounts, entry->address);
 
-	/* The members are indexed first, because a second run after a failure skips a stored alias.
-	 */
+	/* The targets are indexed before the alias is stored, because a repeated request skips an
+	 * alias that is already stored. */
 	TRY(groups_index_targets(
 		op, sync->accounts, entry->address, entry->targets, entry->target_count));
 	struct slice *targets = ARENA_ARRAY(&op->arena, struct slice, entry->target_count);

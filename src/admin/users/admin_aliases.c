@@ -206,7 +206,8 @@ static struct error *check_addresses(
 	return NULL;
 }
 
-/* A target need not exist yet, but a missing target is more often a typing mistake. */
+/* Warns of a target that reaches no recipient. A target need not exist yet, but a missing one is
+ * usually a typing mistake. */
 static void warn_of_dead_end(struct admin_request *request)
 {
 	struct resolve_step *steps;
@@ -345,7 +346,8 @@ static struct error *is_suspended(
 
 	struct error *err = forward_count_outside(
 		&request->op, accounts, forward->targets, forward->target_count, &outside);
-	/* An outside target is invalid while sending is off. */
+	/* ERR_INVALID also means an outside target, which is refused while outbound.enabled is
+	 * off. */
 	*ret_is = err || outside;
 	return err && err->kind != ERR_INVALID ? err : NULL;
 }

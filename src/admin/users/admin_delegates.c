@@ -48,7 +48,8 @@ static struct error *revoke_delegate(struct admin_request *request)
 	TRY(find_both(request, &owner, &delegate));
 	struct error *err =
 		delegation_revoke(&request->op, request->context->accounts, owner, delegate);
-	/* An earlier request may have deleted the delegation, and failed to end the sessions. */
+	/* The sessions are also ended after ERR_NOT_FOUND, because an earlier request may have
+	 * deleted the delegation and then failed to end them. */
 	if (!err || err->kind == ERR_UNCERTAIN || err->kind == ERR_NOT_FOUND)
 		TRY(admin_end_sessions(request, delegate));
 	return err;

@@ -45,7 +45,8 @@ static struct error *list_outside_forwards(struct admin_request *request, json_t
 		size_t outside;
 		err = forward_count_outside(
 			&request->op, accounts, &forward.targets[i], 1, &outside);
-		/* An outside target is invalid while sending is off. */
+		/* ERR_INVALID also means an outside target, which is refused while outbound.enabled
+		 * is off. */
 		if (err && err->kind != ERR_INVALID)
 			return err;
 		if (err || outside)

@@ -294,7 +294,9 @@ static struct error *refuse_name_of(struct admin_request *request, struct slice 
 		       : NULL;
 }
 
-/* One user's address may be the old name of another, who need not be part of this run. */
+/* Refuses if two users would import from the same name at the source. All users of the domain are
+ * checked, because one user's address may be the old name of another who is not part of this
+ * run. */
 static struct error *require_distinct_names(struct admin_request *request, struct slice domain,
 	struct slice host, const struct choice *choice)
 {

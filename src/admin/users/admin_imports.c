@@ -1,3 +1,8 @@
+/* Routes that import one user's mail from another server, export it to one, and list what was
+ * copied. An IMAP import or export only validates the request and submits a task, whose input holds
+ * the password until the task ends. The other routes serve imports from files: they apply flag
+ * changes and moves, and keep the source's UIDs and POP3 UIDLs. */
+
 #include "base/digest.h"
 #include "base/hex.h"
 #include "base/json_text.h"
@@ -12,11 +17,6 @@
 #include "mail/store/folders/kept.h"
 #include "mail/store/folders/uidls.h"
 #include "wire/remote/parse.h"
-
-/* Routes that import one user's mail from another server, export it to one, and list what was
- * copied. An IMAP import or export only validates the request and submits a task, whose input holds
- * the password until the task ends. The other routes serve imports from files: they apply flag
- * changes and moves, and keep the source's UIDs and POP3 UIDLs. */
 
 #define ADDRESS(request) ((request)->parts[2])
 #define PORT_TLS 993

@@ -14,8 +14,8 @@ struct lifecycle admin_lifecycle_of(struct admin_request *request, const struct 
 /* Warns if anything still refers to the former owner of a new user's address. */
 void admin_warn_of_predecessor(struct admin_request *request, const struct user_info *user);
 
-/* Turns the 204 of a request that has removed links between domains (tenant_links.h) into a 200
- * that lists those links. */
+/* If a request has removed links between domains (tenant_links.h), admin_answer_ended_links() turns
+ * its 204 into a 200 that lists those links in these fields. */
 extern const struct admin_field admin_ended_links_fields[];
 void admin_answer_ended_links(struct admin_request *request, const struct ended_links *links);
 

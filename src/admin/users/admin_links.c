@@ -133,8 +133,8 @@ static struct error *set_password(
 	TRY(check_key(request, link, &key));
 	TRY(admin_judge_password(request, user->address, password));
 	TRY(password_make_new(op, password, &record));
-	/* An invitation may replace a stolen password, and the intruder may have set the recovery
-	 * address. */
+	/* An invitation removes the recovery address, because it may replace a stolen password, and
+	 * the intruder may have set that address. */
 	if (link->kind == LINK_INVITATION)
 		TRY(recovery_address_remove(op, accounts, user->account));
 	TRY(user_replace_password(op, accounts, user, &record));

@@ -1,3 +1,9 @@
+/* Routes that store messages for imports, and read them for exports and verification. An import may
+ * give a source name, from which an idempotency key is derived, so that a repeated request stores
+ * no duplicate. The batch routes store or return many messages in one request, and the routes that
+ * read single messages read ahead. One route starts the task that writes a user's mail to a ZIP
+ * file. */
+
 #include "base/digest.h"
 #include "base/keyed_hash.h"
 #include "base/json_text.h"
@@ -15,12 +21,6 @@
 #include "mail/store/store.h"
 #include "mail/store/messages/append_several.h"
 #include "mail/store/messages/keywords.h"
-
-/* Routes that store messages for imports, and read them for exports and verification. An import may
- * give a source name, from which an idempotency key is derived, so that a repeated request stores
- * no duplicate. The batch routes store or return many messages in one request, and the routes that
- * read single messages read ahead. One route starts the task that writes a user's mail to a ZIP
- * file. */
 
 #define ADDRESS(request) ((request)->parts[2])
 #define UID(request) ((request)->parts[4])
@@ -218,7 +218,8 @@ static struct error *add_messages(struct admin_request *request)
 		!(unreadable = read_message(
 			  request, account, json_array_get(list, count), &appends[count])))
 		count++;
-	/* A message that is too large does not decide the status of the whole request. */
+	/* read_message() sets a status for a message that is too large. It is cleared, because one
+	 * message must not decide the status of the whole batch. */
 	request->status = 0;
 	struct error *err = mailbox_append_several(
 		&request->op, request->context->store, appends, count, results, &done);

@@ -52,8 +52,9 @@ static struct error *set_up_phone(struct admin_request *request)
 	return NULL;
 }
 
-/* The page puts the login into a cookie that lasts a minute. So no URL has the password, no node
- * has to keep it, and any node can answer. The caller only gets back what it has sent. */
+/* The set-up page passes the login in a cookie that lasts a minute. So no URL has the password, no
+ * node has to keep it, and any node can answer. No authentication is needed, because the profile
+ * has only the login that the client has sent. */
 void admin_answer_phone_profile(struct admin_request *request)
 {
 	struct arena *arena = &request->op.arena;

@@ -122,9 +122,9 @@ struct ranked {
 
 struct ranking {
 	struct arena arena;      /* holds the uses and the addresses */
-	struct hash_map uses;    /* account -> struct quota_limits */
+	struct hash_map uses;    /* account -> its usage, as a struct quota_limits */
 	struct hash_map domains; /* domain -> its quota, once its users' use has been read */
-	struct buf users;        /* struct ranked */
+	struct buf users;        /* an array of struct ranked */
 };
 
 static void keep_use(void *context, struct account_id account, const struct usage *usage)

@@ -27,8 +27,9 @@ static struct error *replace_unused(struct admin_request *request, const struct 
 			       : err;
 	const bool is_from_ldap = slice_equal(user.password, LDAP_PASSWORD_MARK);
 
-	/* The address already has the heir's own account after an unfinished rename, or because the
-	 * account has just followed its LDAP entry. The latter case leaves no alias. */
+	/* The new address may already lead to the heir's own account: after an unfinished rename,
+	 * or because the account has just followed its renamed LDAP entry. In the LDAP case, the
+	 * alias for the old address must still be created. */
 	if (ID_EQUAL(user.account, heir->account)) {
 		err = user_rename(op, accounts, heir->address, address, quota);
 		return err && err->kind == ERR_NOT_FOUND && is_from_ldap
@@ -64,8 +65,8 @@ static struct error *end_sessions(struct admin_request *request, const struct us
 	return lifecycle_end_shared_sessions(&request->op, &life);
 }
 
-/* A rename that was interrupted at its last writes has left only an alias at the old address, and
- * sessions that must still be closed. */
+/* Closes the sessions if the old address is already an alias for `to`. That completes a rename
+ * which was interrupted after it had written the alias. */
 static struct error *end_sessions_of_renamed(struct admin_request *request, struct slice to)
 {
 	struct alias_info alias;

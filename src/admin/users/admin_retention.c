@@ -142,7 +142,8 @@ static struct error *add_scope(struct admin_request *request, struct slice key, 
 	json_auto_t *item = NULL;
 	struct error *err = find_scope(
 		request, slice_equal(key, RETENTION_SERVER) ? WHOLE_SERVER : key, false, &scope);
-	/* An interrupted delete-data can leave a hold for an account that was never created. */
+	/* A scope that does not exist is skipped. An interrupted delete-data can leave a hold for
+	 * an account that was never created. */
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	TRY(scope_json(request, &scope, &item));

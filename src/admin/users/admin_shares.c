@@ -49,7 +49,8 @@ static struct error *set_rights(struct admin_request *request, unsigned rights)
 	struct slice grantee = request->parts[4];
 	struct user_info user;
 	TRY(admin_path_user(request, &user));
-	/* A group name without a domain is in the owner's domain. */
+	/* A grantee without a domain needs no check, because it is a group in the owner's
+	 * domain. */
 	if (rights && slice_find_char(grantee, '@') < grantee.len)
 		TRY(admin_may_see(request, grantee));
 	const struct principal owner = {

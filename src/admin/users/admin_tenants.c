@@ -316,8 +316,8 @@ static bool is_domain_of(struct op *op, const char *name, struct slice domain)
 	       slice_equal(normalised, domain);
 }
 
-/* Describes what gives an existing domain addresses, such as users or aliases. *ret_use is NULL if
- * nothing does. */
+/* Describes how an existing domain is in use, such as "has users". *ret_use is NULL if the domain
+ * has no addresses. */
 static struct error *find_use(
 	struct op *op, struct accounts *accounts, struct slice domain, const char **ret_use)
 {
@@ -502,7 +502,8 @@ static struct error *post_tenant(struct admin_request *request)
 	struct error *err = tenant_read(op, request->context->accounts, name, &before);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
-	/* Tokens of the name's previous owner may have survived its removal. */
+	/* If a removed tenant had this name, its tokens are revoked, because some may have survived
+	 * the removal. */
 	if (err && before.revision)
 		TRY(admin_revoke_tokens(request, SLICE_NONE, name));
 	TRY(tenant_create(op, request->context->accounts, name));
@@ -534,7 +535,8 @@ static struct error *release_domain(struct admin_request *request)
 
 	struct error *err =
 		tenant_release_domain(op, request->context->accounts, NAME(request), domain);
-	/* An interrupted release may have done everything except close the sessions. */
+	/* The sessions are also closed if the domain has no tenant any more, because an interrupted
+	 * release may have done everything else. */
 	struct slice owner = SLICE_NONE;
 	if (err && err->kind == ERR_NOT_FOUND)
 		TRY(tenant_of(op, request->context->accounts, domain, &owner));
@@ -577,7 +579,8 @@ static struct error *purge_tenant(struct admin_request *request)
 	struct error *err = admin_text_field(request, "after").len
 				    ? NULL
 				    : lifecycle_plan_tenant_purge(&request->op, &life, &procedure);
-	/* An earlier request may have been interrupted just after it deleted the record. */
+	/* If the tenant's record is gone, the last step is repeated, because an earlier request may
+	 * have been interrupted just after it deleted the record. */
 	if (err && err->kind == ERR_NOT_FOUND && !procedure.is_preview)
 		return lifecycle_remove_tenant(&request->op, &life);
 	TRY(err);

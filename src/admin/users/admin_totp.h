@@ -4,7 +4,8 @@
 
 #include "admin/admin_private.h"
 
-/* Returns a new TOTP key for this user, with its QR code. The caller owns the result. */
+/* admin_totp_offer() returns a new TOTP key for the user and its QR code, in these fields. The
+ * caller owns the result. */
 extern const struct admin_field admin_totp_offer_fields[];
 json_t *admin_totp_offer(struct arena *arena, struct slice address);
 

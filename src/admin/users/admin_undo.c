@@ -16,7 +16,7 @@ static const struct admin_field undo_fields[] = {
 		1000},
 	{0},
 };
-/* A preview takes the fields of an undo, except the code. */
+/* A preview takes the fields of an undo, except the first, which is the confirmation code. */
 #define PREVIEW_QUERY (undo_fields + 1)
 
 static const struct admin_field line_fields[] = {

@@ -68,7 +68,8 @@ static struct quota_limits quota_of(const json_t *record)
 	return quota;
 }
 
-/* `init` makes the alias abuse@, which many old servers have as a mailbox. */
+/* Refuses a user whose address is an alias here. The usual case is abuse@, which `init` creates as
+ * an alias, and which many old servers have as a mailbox. */
 static struct error *refuse_alias(struct op *op, struct accounts *accounts, struct slice name)
 {
 	struct alias_info alias;
@@ -158,7 +159,8 @@ static void note(struct batch *batch, size_t index, const struct error *err, boo
 {
 	AUTO_LOCK(&batch->lock);
 	struct op *op = &batch->request->op;
-	/* The count is per thread, and starts at 0 in a thread that was started for this batch. */
+	/* Passes this thread's possible writes on to the request. engine_possible_writes() counts
+	 * per thread, and is 0 at first in a thread that was started for this batch. */
 	op->may_have_written |= engine_possible_writes() != 0;
 	batch->there += !err && is_there;
 	batch->added += !err && !is_there;

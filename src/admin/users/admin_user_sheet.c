@@ -179,7 +179,8 @@ static struct error *check_address(
 	return plan_domain(import, add, address.domain);
 }
 
-/* An alias that does not exist has no targets. */
+/* Finds out whether the address is a user or an alias. *ret_alias has no targets if there is no
+ * such alias. */
 static struct error *look_up(struct import *import, struct slice address, bool *ret_is_user,
 	struct alias_info *ret_alias)
 {
@@ -192,7 +193,8 @@ static struct error *look_up(struct import *import, struct slice address, bool *
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
-/* A target need not exist yet, but a missing target is more often a typing mistake. */
+/* Warns of a target that reaches no recipient. A target need not exist yet, but a missing one is
+ * usually a typing mistake. */
 static struct error *warn_of_dead_end(struct import *import, size_t line, struct slice target)
 {
 	struct resolve_step *steps;
@@ -218,7 +220,8 @@ static struct error *read_target(
 		return plan_domain(import, add, ret_target->domain);
 	if (!slice_equal(ret_target->domain, SLICE("localhost")))
 		return NULL;
-	/* mailcow discards mail, or trains its filter, through addresses at localhost. */
+	/* A target at localhost is refused unless that domain exists here. mailcow uses such
+	 * addresses to discard mail or to train its filter. */
 	struct error *err = domain_get(import->op, import->accounts, ret_target->domain, &domain);
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return err;
@@ -254,7 +257,8 @@ static struct error *plan_link(struct import *import, struct addition *add, stru
 	bool is_user, is_outside;
 	TRY(read_target(import, add, link.target, &target));
 	TRY(check_target(import, add->row->line, link.alias, &target, &is_outside));
-	/* Postfix's tables map each mailbox to itself. */
+	/* A link from an address to itself is skipped. Postfix's tables have one for each
+	 * mailbox. */
 	if (slice_equal(link.alias, target.text)) {
 		add->is_skipped = add->row->targets.len;
 		return NULL;
@@ -295,7 +299,8 @@ static struct error *plan_invitation(
 	return NULL;
 }
 
-/* An interrupted import may have left a user with neither a password nor an invitation. */
+/* Plans an invitation for an existing user who has neither a password nor an invitation, as after
+ * an interrupted import. */
 static struct error *plan_missing_invitation(
 	struct import *import, struct addition *add, struct slice address)
 {
@@ -372,8 +377,8 @@ static struct error *plan_name(
 	return NULL;
 }
 
-/* A new user's row may ask for an address that belongs to another person, so the display names are
- * compared. */
+/* Refuses the row if the existing user at its address has another display name, because the row may
+ * be meant for a different person. */
 static struct error *check_name(struct import *import, struct addition *add, struct slice address)
 {
 	const struct slice name = add->row->name;
@@ -634,7 +639,8 @@ static struct error *plan_postfix_row(
 		TRY(plan_link(
 			import, add, (struct link){address, whole_target(import, address, name)}));
 	}
-	/* As an alias, this entry would take the place of the mailbox that it also leads to. */
+	/* An entry that lists its own address beside other targets keeps a copy in a mailbox. It is
+	 * refused, because an alias would take the place of that mailbox. */
 	if (add->is_skipped && add->link_count)
 		return op_fail(import->op, ERR_INVALID,
 			"it keeps a copy, but is no user here; import the users first");
@@ -673,8 +679,8 @@ static struct error *refuse_detail(
 		SLICE_ARG(buf_as_slice(&targets)));
 }
 
-/* Microsoft's proxy addresses also include the user's own address, and an address in one of
- * Microsoft's domains. */
+/* Plans an alias for one of Microsoft's proxy addresses. The user's own address and addresses in
+ * onmicrosoft.com, which the list also has, are skipped without a warning. */
 static struct error *plan_proxy(
 	struct import *import, struct addition *add, struct slice name, struct slice user)
 {
@@ -877,7 +883,7 @@ static void index_names(struct import *import)
 		for (struct slice rest = row->aliases, name; user_sheet_next_address(&rest, &name);)
 			index_name(import, &import->aliases, name, row);
 
-		/* A proxy address creates no domain. */
+		/* Proxy addresses bypass index_name(), so that their domains are not created. */
 		struct address proxy;
 		for (struct slice rest = row->proxies, name; user_sheet_next_proxy(&rest, &name);)
 			if (!read_address(import, name, &proxy) &&
@@ -896,7 +902,8 @@ static void warn_of_file(struct import *import)
 		warn(import, "the file is not UTF-8 and was read as Windows-1252; check the names");
 }
 
-/* Counts a new user that an earlier request of a dry run has covered. */
+/* When a dry run continues, counts the new user of a row from an earlier request against the
+ * tenant's limit. */
 static struct error *recount_row(struct import *import, const struct sheet_row *row)
 {
 	struct address address;

@@ -141,7 +141,8 @@ static struct error *revoke_token(struct admin_request *request)
 	TRY(admin_find_account(request, request->parts[2], &account));
 	struct error *err = token_revoke(
 		&request->op, request->context->accounts, account, kind_of(request), id);
-	/* An earlier request may have deleted the token, and failed to end the sessions. */
+	/* The sessions are also ended after ERR_NOT_FOUND, because an earlier request may have
+	 * deleted the token and then failed to end them. */
 	if (!err || err->kind == ERR_UNCERTAIN || err->kind == ERR_NOT_FOUND)
 		TRY(admin_end_sessions(request, account));
 	return err;

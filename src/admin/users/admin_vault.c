@@ -128,11 +128,13 @@ static struct error *read_filter(struct admin_request *request, struct vault_fil
 	return terms_argument(request, filter);
 }
 
-/* A term without words, as from an unset variable, would make a task take everything. */
+/* Reads the filter for a task. An empty search term, as from a script's unset variable, is refused,
+ * because it would match all mail. */
 static struct error *read_task_filter(struct admin_request *request, struct vault_filter *filter)
 {
 	TRY(read_filter(request, filter));
-	/* A node of an older release could take the task, and would find nothing. */
+	/* A folder with its subfolders requires feature level 9, because a node of an older release
+	 * could take the task and would find nothing. */
 	if (slice_ends_with(filter->path, SLICE("/")) && !features_allow(FEATURE_LEVEL_9))
 		return op_fail(&request->op, ERR_INVALID,
 			"a task for a folder with its subfolders requires feature level 9");
@@ -277,7 +279,8 @@ static struct error *purge(struct admin_request *request)
 	struct account_id account;
 	struct message_id id;
 	TRY(find_message(request, &account, &id));
-	/* The index may still have the text, if the expunge waits for a batch. */
+	/* Updates the search index now. It may still have the message's text, because expunges are
+	 * indexed in batches. */
 	search_account_changed(request->context->search, account);
 	return vault_purge(&request->op, request->context->store, account, id);
 }
@@ -294,7 +297,8 @@ static struct error *purge_all(struct admin_request *request)
 	if (is_on_hold)
 		return op_fail(
 			op, ERR_DENIED, "the account is on legal hold, so nothing can be purged");
-	/* What the user deletes from now on stays in the vault, also if the task is resumed. */
+	/* The filter ends at the current MODSEQ, so that mail which the user deletes from now on
+	 * stays in the vault, even if the task is resumed. */
 	TRY(account_status_get(op, request->context->store, all.account, &status));
 	if (!all.filter.until_us || all.filter.until_us > status.modseq)
 		all.filter.until_us = status.modseq + 1;
