@@ -42,7 +42,8 @@ static void print_cases(void)
 	}
 }
 
-/* Verbs come before their group, whose pattern would match them too. */
+/* Prints the shell's `case` branches for the commands with a verb, or for those without. Those with
+ * a verb must be printed first, because a group's pattern would match them too. */
 static void print_option_cases(bool has_verb)
 {
 	for (struct ctl_cursor at = {0}; ctl_next_command(&at, NULL, NULL);) {
@@ -56,7 +57,8 @@ static void print_option_cases(bool has_verb)
 	}
 }
 
-/* A function for both shells. Its arguments are the word being typed and the words before it. */
+/* Prints a shell function that both bash and zsh use. Its arguments are the word being typed and
+ * the words before it. */
 static void print_candidates_function(void)
 {
 	fputs("_holdfastctl_candidates() {\n"

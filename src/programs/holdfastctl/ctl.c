@@ -78,8 +78,8 @@ static bool takes_value(struct ctl *ctl, const char *group, const char *word)
 	return false;
 }
 
-/* Moves the verb to words[1]: `backup --full run` does not name a folder. Returns "" without one.
- */
+/* Finds the verb, which may follow options as in `backup --full run`, and moves it to words[1].
+ * Returns "" if there is no verb. */
 static const char *find_verb(struct ctl *ctl, char **words, int count)
 {
 	int at = 1;
@@ -93,7 +93,8 @@ static const char *find_verb(struct ctl *ctl, char **words, int count)
 	return words[1] = verb;
 }
 
-/* If no form of the command fits, it reports the mistake in the one that was read furthest. */
+/* Parses the words by the first form of the command that fits. If none fits, it reports the mistake
+ * of the form whose parsing got furthest. */
 static int parse_command(struct ctl *ctl, char **words, int count)
 {
 	const char *group = words[0], *verb = find_verb(ctl, words, count);
@@ -132,8 +133,8 @@ static void print_done(const struct ctl *ctl)
 	putchar('\n');
 }
 
-/* A search from --since to an --until that is not later finds nothing, which would look like a true
- * answer. */
+/* Returns true if --until is not later than --since. Such a search would find nothing, which would
+ * look like a real result. */
 static bool has_empty_period(const struct ctl *ctl)
 {
 	const json_t *since = json_object_get(ctl->options, "--since");
@@ -191,7 +192,8 @@ int main(int argc, char **argv)
 	op_init(&ctl.op, "holdfastctl");
 	int count = take_options(&ctl, argc - 1, argv + 1);
 	int code = start(&ctl, count, argv + 1);
-	/* A list that a full disk has cut off must not look complete. */
+	/* A write error fails the command, so that output which a full disk has cut off does not
+	 * look complete. */
 	if (!code && (fflush(stdout) != 0 || ferror(stdout))) {
 		fputs("holdfastctl: the output cannot be written\n", stderr);
 		code = EXIT_FAILURE;

@@ -1,4 +1,4 @@
-/* Joins the rows of all files into one table, and lists its groups. */
+/* Joins the command tables of all files into one, and lists the command groups. */
 
 #include <stdio.h>
 #include <stdlib.h>

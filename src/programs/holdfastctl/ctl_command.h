@@ -23,7 +23,7 @@ struct ctl {
 	char **arguments; /* without the command's words and options; NULL follows the last */
 	int argument_count;
 	json_t *options;        /* the typed values, by names such as "--since" */
-	json_t *query, *body;   /* for the first route; body NULL: none is sent */
+	json_t *query, *body;   /* the request for routes[0]; a NULL body is not sent */
 	struct ctl_parts parts; /* what has been printed of a long list */
 };
 
@@ -36,21 +36,24 @@ struct ctl_command {
 	const char *example;                /* without the command's words */
 	const char *done; /* printed on a terminal after success; $1 is the first argument */
 
-	const char *defaults;     /* CTL_JSON: fields that are sent unless an argument sets them */
-	uint64_t unit_ms;         /* durations are whole numbers of this, and may omit the unit */
-	bool allows_empty;        /* as the value of an option */
-	bool needs_whole_options; /* no abbreviations */
+	/* JSON (see CTL_JSON) of the fields that are sent unless an argument sets them. */
+	const char *defaults;
+	/* The unit of durations, which must be whole multiples of it; the user may omit it. */
+	uint64_t unit_ms;
+	bool allows_empty;        /* an option's value may be empty */
+	bool needs_whole_options; /* options may not be abbreviated */
 	bool ignores_settings;    /* the configuration file need not exist */
 
-	/* Both return an exit code. */
+	/* `prepare` and `run` return an exit code. */
 	int (*prepare)(struct ctl *ctl); /* adds to the request what the syntax cannot express */
 	int (*run)(struct ctl *ctl);     /* NULL: ctl_run_request */
 	const void *context;             /* for a `run` that serves several rows */
-	/* Without `run`: returns the loss or unfinished work that a response reports, or NULL. */
+	/* Only for a command without `run`. Returns a text if the response reports a loss or
+	 * unfinished work, and otherwise NULL. */
 	const char *(*find_problem)(const json_t *answer);
-	bool starts_task; /* and waits for it */
+	bool starts_task; /* the request starts a task, which the command waits for */
 
-	/* Without these, the fields of the response are printed. */
+	/* How the response is printed. If none of these is set, each field gets a line. */
 	const char *list; /* the field that holds the rows for `columns` */
 	const struct ctl_column *columns;
 	void (*print)(json_t *answer);

@@ -9,7 +9,8 @@
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/memory_plan.h"
 
-/* ./run keeps the configuration in its data directory. */
+/* Returns the configuration file to read. Without --config, a holdfast.conf in the data directory
+ * is preferred, because the script ./run keeps it there. */
 static const char *find_file(struct ctl *ctl)
 {
 	const char *in_data =
@@ -59,7 +60,8 @@ static bool is_wanted(const struct ctl *ctl, const json_t *setting, const char *
 	       (strcmp(source, "default") != 0 && strcmp(source, "limits") != 0);
 }
 
-/* A whole name selects only its setting, not those that mention it. */
+/* Returns the settings to show. A word that is a setting's full name selects only that setting, and
+ * not others that mention it. */
 static json_t *select_settings(const struct ctl *ctl, const json_t *all, const char *word)
 {
 	json_t *wanted = json_array();
@@ -77,7 +79,8 @@ static json_t *select_settings(const struct ctl *ctl, const json_t *all, const c
 	return wanted;
 }
 
-/* Quoted, so that an empty value shows and none can make a line of its own. */
+/* Prints the value as a JSON string, so that an empty value is visible and a line break is
+ * escaped. */
 static void print_value(const char *before, const json_t *setting, const char *field)
 {
 	fputs(before, stdout);

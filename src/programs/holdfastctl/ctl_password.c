@@ -12,7 +12,7 @@
 /* Room for the longest password in UTF-32. */
 #define LINE_BYTES_MAX (4 * (CTL_PASSWORD_SIZE + 2))
 
-/* Reports why it fails. */
+/* Reads a password from standard input. On failure it prints the reason and returns false. */
 static bool read_line(char ret_line[CTL_PASSWORD_SIZE])
 {
 	AUTO_OP(op, "password");

@@ -21,7 +21,8 @@ void ctl_progress_show(struct ctl_progress *progress, const char *text)
 	uint64_t now_ns = clock_monotonic_ns();
 	if (now_ns < progress->next_update_ns || !isatty(STDERR_FILENO))
 		return;
-	/* A line that wraps cannot be overwritten. */
+	/* The text is cut to the terminal's width, because a line that wraps cannot be
+	 * overwritten. */
 	int width = ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col ? size.ws_col : 80;
 	fprintf(stderr, "\r%.*s %s", width - 2, text, progress->has_line ? "\033[K" : "");
 	progress->next_update_ns = now_ns + TELL_EVERY_NS;

@@ -10,7 +10,8 @@
 #define BLACK_ON_WHITE "\033[30;107m"
 #define USUAL_COLOURS "\033[0m"
 
-/* A coordinate in the margin wraps around, and so is beyond the code. */
+/* `x` and `y` include the margin. Within the margin the unsigned subtraction wraps around, so the
+ * module counts as light. */
 static bool is_dark(const json_t *rows, size_t x, size_t y)
 {
 	const json_t *row = json_array_get(rows, y - MARGIN);

@@ -198,7 +198,8 @@ static struct error *merge_page(struct op *op, json_t *page, void *context)
 	const char *name = reading->ctl->command->list;
 	json_t *list = name ? json_object_get(reading->reply->json, name) : NULL;
 	judge_page(reading, page);
-	/* The fields beside the list are those of the last page. */
+	/* The page's items are appended to the list. All other fields are taken from the latest
+	 * page. */
 	if (list) {
 		json_array_extend(list, json_object_get(page, name));
 		json_object_set(page, name, list);

@@ -11,10 +11,10 @@
 #include "format/text/charset.h"
 #include "programs/holdfastctl/ctl_values.h"
 
-/* Spellings that work but are not shown. */
+/* Other names of options, which are accepted but not shown in the help. */
 static const struct {
 	const char *synonym, *option;
-	const char *group; /* NULL: all */
+	const char *group; /* the command group that accepts the synonym; NULL: all */
 } synonyms[] = {{"--mailbox", "--folder"}, {"--domain", "--recipient", "queue"}};
 
 /* ---- The notation ---- */
@@ -71,7 +71,8 @@ static const struct ctl_parameter *find_by_prefix(
 			continue;
 		if (strlen(one->option) == name.len)
 			return one;
-		/* Scripts that know it as --mailbox may write --f for --from or --flags. */
+		/* A prefix means --folder only if it fits no other option, because scripts that use
+		 * the synonym --mailbox may write --f for --from or --flags. */
 		if (strcmp(one->option, "--folder") == 0)
 			folder = one;
 		else
@@ -160,13 +161,15 @@ static struct error *read_option(
 		return op_fail(op, ERR_INVALID, "%s takes no value", parameter->option);
 	if (parameter->type && !text && *at + 1 < count)
 		text = words[++*at];
-	/* An empty filter, as from an unset shell variable, must not select everything. */
+	/* An empty value is refused, because an unset shell variable must not produce a filter that
+	 * selects everything. */
 	if (parameter->type && (!text || (!*text && !ctl->command->allows_empty)))
 		return op_fail(op, ERR_INVALID, "%s requires a value", parameter->option);
 	return set_value(ctl, parameter, text);
 }
 
-/* Where no option can be meant, an argument may start with a dash, as a negative ACL entry does. */
+/* Returns true if the word is meant as an option. In a command without options, an argument may
+ * start with a dash, as a negative ACL entry does. */
 static bool is_option(const struct ctl_command *command, const char *word)
 {
 	return word[0] == '-' && word[1] &&
@@ -189,7 +192,7 @@ static struct error *read_arguments(struct ctl *ctl, const struct ctl_syntax *sy
 static struct error *check_presence(struct ctl *ctl, const struct ctl_syntax *syntax)
 {
 	int position = 0;
-	const char *given = NULL; /* among the current alternatives */
+	const char *given = NULL; /* the alternative of the current "A|B" that was given */
 	for (size_t i = 0; i < syntax->count; i++) {
 		const struct ctl_parameter *one = &syntax->parameters[i];
 		if (one->option ? ctl_has(ctl, one->option) : position++ < ctl->argument_count) {

@@ -9,7 +9,7 @@
 struct ctl_parameter {
 	const char *option; /* "--since"; NULL: an argument */
 	const char *type;   /* the placeholder, such as "TIME"; NULL: a flag */
-	const char *field;  /* of the request; NULL: none */
+	const char *field;  /* the request's field that gets the value; NULL: none */
 	bool is_optional, repeats;
 	bool excludes_previous;
 };

@@ -9,9 +9,10 @@
 struct ctl_column {
 	const char *title;
 	const char *path; /* a dotted path into the item, such as "quota.bytes" */
-	/* The two kinds of limit show 0 as no limit. */
+	/* CTL_LIMIT and CTL_SIZE_LIMIT show 0 as no limit. */
 	enum { CTL_TEXT, CTL_NUMBER, CTL_LIMIT, CTL_SIZE, CTL_SIZE_LIMIT, CTL_DATE } kind;
-	/* This and all later columns: scripts rely on those that were released. */
+	/* This column and all later ones are printed only on a terminal, so that scripts still get
+	 * the columns of earlier releases. */
 	bool is_for_terminal;
 };
 

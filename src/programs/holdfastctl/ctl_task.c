@@ -16,7 +16,7 @@ static bool is_in_state(const json_t *task, const char *state)
 	return strcmp(json_member_text(task, "state"), state) == 0;
 }
 
-/* " (accounts: 3, messages: 120)", without the counts that are 0. */
+/* Returns a text such as " (accounts: 3, messages: 120)", without the counts that are 0. */
 static const char *counts_text(struct arena *arena, const json_t *task)
 {
 	struct buf text = buf_in(arena);
@@ -31,7 +31,8 @@ static const char *counts_text(struct arena *arena, const json_t *task)
 	return text.len ? arena_printf(arena, SLICE_FMT ")", SLICE_ARG(text)) : "";
 }
 
-/* Errors and findings can quote users' text. */
+/* Prints the text with its control characters escaped, because errors and findings can quote users'
+ * text. */
 static void print_escaped(struct arena *arena, FILE *out, const char *prefix, const char *text)
 {
 	struct buf escaped = buf_in(arena);
@@ -70,7 +71,8 @@ struct error *ctl_follow_task(struct ctl *ctl, const char *path, struct ctl_repl
 	}
 }
 
-/* A task is done when it has tried everything, whatever it has found lost or left undone. */
+/* Returns true if the task is done and its counters show no problem. The state "done" alone means
+ * only that the task has tried everything. */
 static bool has_succeeded(const json_t *task)
 {
 	static const char *const problems[] = {"failed", "differences", "content_lost", "rows_lost",
@@ -79,8 +81,9 @@ static bool has_succeeded(const json_t *task)
 	for (size_t i = 0; i < ARRAY_SIZE(problems); i++)
 		if (ctl_number_of(counts, problems[i]))
 			return false;
-	/* "unreadable" includes attachments that Tika can never read. `check` and `repair` count
-	 * lost mail apart from those, so they do not fail for it. */
+	/* "unreadable" is a failure only in a task without the counter "rows_lost". `check` and
+	 * `repair` count lost mail separately, so their "unreadable" may be mere attachments that
+	 * Tika can never read. */
 	const bool counts_losses = json_object_get(counts, "rows_lost");
 	return is_in_state(task, "done") && (counts_losses || !ctl_number_of(counts, "unreadable"));
 }

@@ -18,7 +18,7 @@ static const struct type {
 	{"MINUTES", UNITS, CTL_MINUTE_MS}, {"AGE", AGE}, {"AGE|never", AGE}, {"TIME", PAST},
 	{"START", START}, {"END", END}, {"RIGHTS", RIGHTS}, {NULL, TEXT}};
 
-/* Returns the start of the local day that is so many days from today. */
+/* Returns the start of the local day that is `days` days from today. */
 static uint64_t midnight_us(int days)
 {
 	const time_t now = (time_t)(clock_realtime_us() / US_PER_S);
@@ -31,7 +31,7 @@ static uint64_t midnight_us(int days)
 	return (uint64_t)mktime(&day) * US_PER_S;
 }
 
-/* In local time. With `is_end`, a day without a time is included whole. */
+/* Parses a date in local time. With `is_end`, a date without a time means the end of that day. */
 static bool parse_date(const char *text, bool is_end, uint64_t *ret_us)
 {
 	static const char *const formats[] = {"%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%dT%H:%M",
@@ -57,7 +57,8 @@ static bool parse_date(const char *text, bool is_end, uint64_t *ret_us)
 	return false;
 }
 
-/* Whole units keep "6m", meant as months, from expiring everything older than six minutes. */
+/* Parses a duration, which must be a whole multiple of `unit_ms`. Otherwise "6m", meant as months,
+ * would expire everything older than six minutes. */
 static struct error *parse_duration(
 	struct op *op, const char *text, uint64_t unit_ms, uint64_t *ret_ms)
 {
@@ -91,14 +92,16 @@ static struct error *parse_age(struct op *op, const char *text, uint64_t unit_ms
 		ms = (now_us - MIN_OF(us, now_us)) / 1000;
 	else
 		TRY(parse_duration(op, text, unit_ms, &ms));
-	/* As a filter, an age of 0 would select everything. */
+	/* An age below one second is refused, because a filter with the age 0 would select
+	 * everything. */
 	if (!unit_ms && (ms < 1000 || ms > 3650 * CTL_DAY_MS))
 		return op_fail(op, ERR_INVALID, "\"%s\" is not between 1s and 3650d ago", text);
 	*ret_s = (ms + 999) / 1000;
 	return NULL;
 }
 
-/* The levels of the console, `user summary` and `user leave`. */
+/* Translates an access level, as the console, `user summary` and `user leave` name it, into ACL
+ * letters. Any other text is returned unchanged. */
 static const char *rights_letters(const char *text)
 {
 	static const char *const levels[][2] = {{"read", "lrs"}, {"write", "lrswite"},
@@ -129,7 +132,8 @@ struct error *ctl_value_parse(
 	switch (known->grammar) {
 	case TEXT:
 	case RIGHTS:
-		/* A file's name need not be UTF-8. */
+		/* The text is not validated, because it may be a file name, which need not be
+		 * UTF-8. */
 		*ret_value =
 			json_string_nocheck(known->grammar == TEXT ? text : rights_letters(text));
 		return NULL;

@@ -26,7 +26,7 @@ static void print_line(
 	fprintf(out, "%sholdfastctl %s%s%s%s", prefix, command->group, *command->verb ? " " : "",
 		command->verb, *arguments ? " " : "");
 	for (const char *at = arguments; *at; at++) {
-		/* The fields of the request are not shown. */
+		/* The names in braces, which are the request's fields, are not shown. */
 		if (*at == '{' && arguments == command->syntax)
 			at = strchr(at, '}');
 		else
@@ -48,7 +48,8 @@ void help_print_wrapped(const char *indent, const char *text)
 	}
 }
 
-/* Gives each option a line if the help explains more than four, as the reference does. */
+/* Prints a command's help text. If the text explains more than four options, each gets its own
+ * line, as in the reference. */
 static void print_description(const struct ctl_command *command)
 {
 	AUTO_OP(op, "help");
@@ -104,7 +105,8 @@ void help_print_overview(FILE *out, bool lists_all)
 		out);
 }
 
-/* The group "quota" lacks "user quota", for example. */
+/* Prints the group's commands, and then refers to the commands of other groups whose verb is the
+ * group's name, such as "user quota" for "quota". */
 static void print_group(const char *group)
 {
 	const char *heading = "\nSee also:\n";
@@ -121,7 +123,7 @@ static void print_group(const char *group)
 struct word_search {
 	char *const *words;
 	size_t count;
-	size_t commands, settings; /* found */
+	size_t commands, settings; /* the numbers of matches so far */
 };
 
 bool help_matches(const char *name, const char *description, char *const *words, size_t count)
@@ -151,7 +153,7 @@ static void print_matching_settings(struct word_search *search)
 	config_free(config);
 }
 
-/* False if no command or setting has all the words. */
+/* Prints the commands and settings that have all the words. Returns false if there are none. */
 static bool print_matches(char *const *words, size_t count)
 {
 	AUTO_OP(op, "help");
@@ -170,7 +172,8 @@ static bool print_matches(char *const *words, size_t count)
 	return search.commands || search.settings;
 }
 
-/* `help WORD...`. The name of a group gives all its commands, unless further words match. */
+/* Handles `help WORD...`. If the first word is a group, and no command or setting matches all the
+ * words, the group's commands are printed. */
 static int search_help(char *const *words, size_t count)
 {
 	const bool is_group = ctl_command_exists(words[0], NULL);
@@ -227,7 +230,8 @@ int help_usage_error(const char *group, const char *verb)
 	return EX_USAGE;
 }
 
-/* Insertions, deletions, substitutions and swaps of neighbours. Both words fit LONGEST_WORD. */
+/* Counts the insertions, deletions, substitutions and swaps of neighbours that turn `a` into `b`.
+ * Neither may be longer than LONGEST_WORD. */
 static size_t edit_distance(struct slice a, struct slice b)
 {
 	size_t costs[LONGEST_WORD + 1][LONGEST_WORD + 1] = {{0}};

@@ -11,7 +11,7 @@ void help_print_overview(FILE *out, bool lists_all);
 /* Prints the help of the command or group that the words start with. Returns the exit code. */
 int help_print(char *const *words, int count);
 
-/* Is it `help ...` or `GROUP help`? */
+/* Returns true if the words are `help ...` or `GROUP help`. */
 bool help_is_requested(char *const *words, int count);
 
 /* Prints the usage of one command to standard error, or that of the whole group if `verb` is NULL.

@@ -39,7 +39,8 @@ static size_t count_listed_domains(void)
 	return count;
 }
 
-/* The domains of the setting `domains` prove nothing, because each start creates them. */
+/* Sets is_in_use if the store has a user, an alias or a domain. The domains of the setting
+ * `domains` do not count, because each start creates them. */
 static struct error *look(struct op *op, struct engine *engine)
 {
 	const struct table *const tables[] = {&user_table, &alias_table, &domain_table};

@@ -30,8 +30,9 @@ struct startup_evidence {
 	struct slice name;
 	const char *former_name;
 	enum clone_evidence in_bucket;
-	uint64_t behind_version; /* 0: the backup has no later run */
-	bool is_restored;        /* by the operator, who has decided about UIDVALIDITY */
+	uint64_t behind_version; /* the survey's version if the backup has a later run; else 0 */
+	/* The operator has restored the store, and has decided about UIDVALIDITY. */
+	bool is_restored;
 };
 
 static void log_unchecked(struct op *op, const struct error *err)
@@ -40,7 +41,8 @@ static void log_unchecked(struct op *op, const struct error *err)
 		log_warn(op, "standing-unchecked", FIELD_ERROR(op, err));
 }
 
-/* A node must start with a damaged file, for a last backup. */
+/* Only logs ERR_CORRUPT, because a node with a damaged store must still start, so that it can make
+ * a last backup. */
 static struct error *skip_damage(struct op *op, struct error *err)
 {
 	if (!err || err->kind != ERR_CORRUPT)
@@ -49,8 +51,8 @@ static struct error *skip_damage(struct op *op, struct error *err)
 	return NULL;
 }
 
-/* The list of nodes forgets a name after a day, so the name in an older snapshot is taken from its
- * tasks. */
+/* Finds the node name under which the store last ran. The list of nodes forgets a name after a day,
+ * so the name in an older snapshot is taken from its tasks. */
 static struct error *find_former_name(struct op *op, struct clone_monitor *monitor)
 {
 	struct node_info *nodes;
@@ -125,8 +127,9 @@ static void record_evidence(struct arena *arena, struct clone_state *state, cons
 	clone_state_set_name(arena, state, found->name);
 }
 
-/* Only a rollback that cannot be recorded fails the start. The token's job records the name later.
- */
+/* Looks for signs that an embedded store was rolled back or copied, and records them. The start
+ * fails only if a rollback cannot be recorded. After any other failure, token_job records the
+ * server's name later. */
 static struct error *check_embedded(
 	struct op *op, struct clone_monitor *monitor, const struct storage *storage)
 {
@@ -229,7 +232,8 @@ static struct error *find_held(struct op *op, struct clone_monitor *monitor, boo
 	return NULL;
 }
 
-/* Mail that the operator has put on hold again, or had on hold before, is no finding. */
+/* Maintains the health finding about restored mail that is still on hold. Mail that the operator
+ * has put on hold, before or after the restore, does not count. */
 static struct error *report_held(struct op *op, void *context, uint64_t *ret_pause_ns)
 {
 	struct clone_monitor *monitor = context;
@@ -238,10 +242,10 @@ static struct error *report_held(struct op *op, void *context, uint64_t *ret_pau
 	bool found = false;
 	*ret_pause_ns = RETRY_NS;
 	TRY(clone_state_get(op, monitor->token.engine, &state));
-	/* This node was running already when the step became due. */
+	/* A hold that became due while this node was already running is applied here. */
 	if (state.pending_steps & (RECOVERY_HOLD_QUEUE | RECOVERY_HOLD_INHERITED))
 		return recovery_hold_queue(op, monitor->storage, monitor->queue);
-	/* The take-over was made offline, or was interrupted. */
+	/* A release is still pending here if the take-over was made offline, or was interrupted. */
 	if (state.pending_steps & RECOVERY_RELEASE_INHERITED)
 		TRY(queue_release_inherited(op, monitor->queue));
 
@@ -265,7 +269,8 @@ static struct error *report_held(struct op *op, void *context, uint64_t *ret_pau
 					    "run holdfastctl queue release --all");
 	else
 		health_clear(&mail_is_held);
-	/* A long queue is searched less often. */
+	/* The pause grows with the duration of the search, so a long queue is searched less
+	 * often. */
 	*ret_pause_ns =
 		found ? MIN_OF(NS_PER_S + 20 * (clock_monotonic_ns() - begun_ns), HELD_IDLE_NS)
 		      : HELD_IDLE_NS;
@@ -276,7 +281,8 @@ void clone_monitor_start(struct clone_monitor *monitor, struct queue *queue)
 {
 	monitor->queue = queue;
 	monitor->period_begun_ns = clock_monotonic_ns();
-	/* An outage has findings of its own, so these come only after some minutes. */
+	/* These jobs raise a finding only after some minutes of failures, because an outage has
+	 * findings of its own. */
 	monitor->token_job.failures = (struct health_signal){.concern = HEALTH_STORAGE,
 		.problem = "the store's token cannot be advanced, so removals from the bucket may "
 			   "wait; check the bucket's quota and the permissions of s3.access_key",
@@ -295,7 +301,7 @@ void clone_monitor_stop(struct clone_monitor *monitor)
 	periodic_stop(&monitor->held_job);
 }
 
-/* The probes report a row store that does not answer. */
+/* A row store that does not answer is not reported here, because the storage monitor reports it. */
 void clone_monitor_find_faults(
 	struct op *op, struct clone_monitor *monitor, struct health_report *report)
 {

@@ -7,21 +7,22 @@
 #include "programs/runtime/storage.h"
 #include "storage/copies/token.h"
 
-/* A zeroed one can be stopped. It must outlive the storage, whose buckets borrow the token. */
+/* A zeroed monitor can be stopped. The monitor must outlive the storage, whose buckets borrow
+ * `token`. */
 struct clone_monitor {
 	struct token token;
 	const struct storage *storage;
 	struct queue *queue;
 	struct slice name;        /* the explicit server.name of an embedded store; borrowed */
 	bool first_round_is_done; /* the round at the start, which advances nothing, is done */
-	char former_name[256]; /* under which the store last ran; empty: unknown, or not needed */
+	char former_name[256];    /* the name under which the store last ran; may be empty */
 	uint64_t period_begun_ns;
-	bool last_search_was_empty; /* the search for restored mail that is on hold */
+	bool last_search_was_empty; /* the last search found no restored mail on hold */
 	struct periodic token_job, held_job;
 };
 
-/* Before the queue opens. `name` is the value of server.name, and is borrowed. A bucket or a backup
- * that cannot be reached is no error. */
+/* Call this before the queue opens. `name` is the value of server.name, and is borrowed. A bucket
+ * or a backup that cannot be reached is no error. */
 MUST_CHECK struct error *clone_monitor_open(struct op *op, struct clone_monitor *monitor,
 	struct storage *storage, const char *name, bool (*is_told_to_stop)(void));
 

@@ -37,7 +37,8 @@ HEALTH_SIGNAL(no_worker, HEALTH_NODES, 1,
 	"no worker is running in this data centre, so tasks, backups and garbage collection have "
 	"stopped; start a node whose node.role is worker or both");
 
-/* Without the endpoint, which may have another name on each node. */
+/* Describes the backup's destination. The S3 endpoint is left out, because each node may know it by
+ * another name. */
 static const char *backup_destination(struct arena *arena)
 {
 	if (backup_config.s3.bucket)
@@ -51,7 +52,8 @@ static const char *backup_destination(struct arena *arena)
 	return arena_cstr(arena, path);
 }
 
-/* A front node makes no backups, and a worker has no clients. */
+/* A front node announces no backup, because it makes none. A worker announces no settings for
+ * clients, because it has none. */
 struct node_settings cluster_settings_describe(
 	struct arena *arena, const struct client_setup *clients, const char *durability)
 {
@@ -68,7 +70,8 @@ struct node_settings cluster_settings_describe(
 	return own;
 }
 
-/* A value is empty if it does not concern the node, or if its release does not announce it. */
+/* Sets *inout_difference if the two values differ. An empty value is not compared: the setting does
+ * not concern that node, or its release does not announce it. */
 static void compare(struct op *op, const struct node_info *other, struct slice ours,
 	struct slice theirs, const char **inout_difference)
 {
@@ -86,13 +89,14 @@ static void show(struct health_signal *signal, const char *text)
 		health_clear(signal);
 }
 
-/* Only a front node announces a policy and no backup. */
+/* A front node is recognised by announcing an MTA-STS policy but no backup destination. */
 static bool is_front(const struct node_info *node)
 {
 	return node->settings.sts_id.len && !node->settings.backup.len;
 }
 
-/* A front node may start before the workers do. */
+/* Returns true if this is a front node and its data centre has no live worker. A front node that
+ * has just started is exempt, because the workers may start later. */
 static bool lacks_worker(const struct node_info *self, const struct node_info *nodes, size_t count)
 {
 	const uint64_t now_us = clock_realtime_us();
@@ -103,8 +107,9 @@ static bool lacks_worker(const struct node_info *self, const struct node_info *n
 	return is_front(self) && self->started_us + SILENT_US < now_us;
 }
 
-/* A copied database has the last heartbeats of the site's nodes, which are not its own. A start
- * that is dated in the future says nothing. */
+/* Returns true if `other` has sent a heartbeat since this node started. An older heartbeat may have
+ * come with a copied database, from a node of the original. If this node's start is dated in the
+ * future, every heartbeat counts. */
 static bool is_heard_since_start(const struct node_info *self, const struct node_info *other)
 {
 	return other->seen_us >= self->started_us || self->started_us > clock_realtime_us();
@@ -120,12 +125,14 @@ void cluster_settings_check(
 		const struct node_settings *theirs = &other->settings;
 		if (uuid_equal(other->id, self->id))
 			continue;
-		/* One data centre backs up all, and that stays so while its nodes are silent. */
+		/* One data centre's backup covers all data centres, and counts even while its nodes
+		 * are silent. */
 		has_backup |= theirs->backup.len && !slice_equal(theirs->backup, SLICE(NONE));
 		if (other->seen_us + SILENT_US < clock_realtime_us())
 			continue;
 
-		/* Different content stores are an outage, which is reported at once. */
+		/* Different content stores are reported even from a heartbeat that predates this
+		 * node's start, because they are an outage. */
 		const bool is_local = slice_equal(other->datacenter, self->datacenter);
 		if (is_local && !node_contents_agree(own->content, theirs->content))
 			compare(op, other, own->content, theirs->content, &content);
@@ -178,14 +185,16 @@ struct sweep_share cluster_settings_share_sweep(struct op *op, const struct node
 		if (uuid_equal(other->id, self->id) ||
 			!slice_equal(other->datacenter, self->datacenter))
 			continue;
-		/* A silent node needs the markers when it returns. */
+		/* The dirty markers are kept even for a silent node's followers, which will need
+		 * them when the node returns. */
 		share.keeps_markers |= lacks_follower(self, other);
 		if (!roster_is_live(roster, other->id, &lag_us))
 			continue;
 
 		if (lacks_follower(self, other) || lacks_follower(other, self))
 			compare(op, other, self->followers, other->followers, &followers);
-		/* The other node's sweep would not wake that follower. */
+		/* If the other node lacks one of our followers, its sweep would not wake that
+		 * follower, so this node sweeps all markers. */
 		if (lacks_follower(other, self)) {
 			share.index = 0;
 			share.count = 1;

@@ -38,7 +38,8 @@ static const char *on_listener(struct op *op, const struct config *config, const
 		setting);
 }
 
-/* The read fallback is left out: it is meant to be weaker. */
+/* Returns a warning if reads may miss acknowledged writes. The fallback level for reads is not
+ * checked, because it is meant to be weaker. */
 static const char *on_overlap(struct op *op, const struct levels_config *levels)
 {
 	const struct {
@@ -110,7 +111,7 @@ static size_t on_levels(struct op *op, const struct config *config, const char *
 	struct levels_config levels;
 	const char *setting, *line;
 	size_t count = 0;
-	/* server_check reports invalid levels. */
+	/* Invalid levels give no warning, because server_check() reports them. */
 	if (strcmp(config_value(config, "engine.kind"), "cassandra") != 0 ||
 		levels_config_read(op, &levels, &setting))
 		return 0;
@@ -127,7 +128,7 @@ static size_t on_levels(struct op *op, const struct config *config, const char *
 
 struct null_search {
 	const struct config *config;
-	const char *setting; /* the first that was found */
+	const char *setting; /* the first setting that was found */
 };
 
 static void find_null(void *context, const struct setting *row)

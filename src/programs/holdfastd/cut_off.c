@@ -8,19 +8,20 @@
 #include "programs/runtime/app_settings.h"
 
 #define READ_TIMEOUT_NS (3 * NS_PER_S)
-/* Clients wait out a restart of the database better than they take a refusal. */
+/* Connections are refused only after this many failures, because clients cope better with waiting
+ * for a database restart than with a refusal. */
 #define FAILURES_BEFORE_REFUSING 3
 
 struct cut_off {
 	struct periodic job;
 	struct storage *storage;
 	struct net *net;
-	unsigned failures; /* in a row */
+	unsigned failures; /* consecutive failed reads */
 	bool is_refusing;
 };
 
-/* A failed read alone may mean overload, and a database that refuses writes may still be read, so
- * both signs are required. */
+/* Fails only if the database takes no connections and a read fails too. A failed read alone may
+ * mean overload, and a database that refuses writes may still be readable. */
 static struct error *try_reading(struct op *op, struct storage *storage)
 {
 	struct list_part part = {.limit = 1};

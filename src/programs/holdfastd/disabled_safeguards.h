@@ -5,5 +5,6 @@
 
 #include "base/arena.h"
 
-/* One line that names each with its setting; NULL if none is off. */
+/* Returns one line that names each disabled safeguard with its setting, or NULL if there is
+ * none. */
 const char *disabled_safeguards_describe(struct arena *arena);

@@ -14,11 +14,13 @@
 #include "users/directory/account.h"
 #include "users/directory/tenants/tenants.h"
 
-/* In the data directory: the records that have been right, one on each line. */
+/* This file of the data directory lists the DNS records that have once been correct, one on each
+ * line. */
 #define SEEN_FILE "DNS_SEEN"
 #define SEEN_MAX MIB(64)
 #define DOMAINS_PER_PAGE 1000
-/* For the first check, and for the next while there is a finding, a failure or a rotation. */
+/* The longest wait for the first check, and for the next one while there is a finding, a failed
+ * lookup or a DKIM rotation. */
 #define SOON_MS UINT64_C(1800000)
 #define ADVICE                                                                             \
 	"; see holdfastctl domain dns DOMAIN --check or, if that is intended, remove the " \
@@ -46,13 +48,13 @@ struct losses {
 struct round {
 	struct op *op;
 	struct dns_watch *watch;
-	struct domain_dns model; /* without a domain */
+	struct domain_dns model; /* the template for each domain's check */
 	struct hash_map before;
 	struct buf after;
 	struct routes routes;
 	struct losses mx, others, tlsa;
 	bool has_right_mx, has_lost_own_mx, has_rotation;
-	struct error *rotation_error; /* the first; it does not stop the round */
+	struct error *rotation_error; /* the first such error; the round continues */
 };
 
 static struct error *read_saved_round(struct round *round, struct slice *ret_text)
@@ -87,7 +89,8 @@ static struct error *describe_nodes(struct round *round)
 	return routes_load(op, &round->routes, &setting);
 }
 
-/* A failed lookup says nothing about the record. */
+/* Remembers a correct record, and counts a record as lost if it was correct before and no longer
+ * is. A failed lookup changes neither. */
 static void judge(struct round *round, struct op *op, const struct domain_record *record)
 {
 	static const char *const kinds[] = {[RECORD_MX] = "mx",
@@ -110,8 +113,9 @@ static void judge(struct round *round, struct op *op, const struct domain_record
 			SLICE_ARG(record->name), record->explanation);
 }
 
-/* It need not have been right before: a site brings the record along from its former server. Every
- * domain would report that of the node's own name, so only the first finding is kept. */
+/* Reports a wrong TLSA record even if it has never been correct, because it may be left from the
+ * domain's former server. Only the first finding is kept, because every domain would report the
+ * record of the node's own name. */
 static void judge_tlsa(struct round *round, bool is_tenants, struct domain_record record)
 {
 	const bool is_own_name =
@@ -122,7 +126,8 @@ static void judge_tlsa(struct round *round, bool is_tenants, struct domain_recor
 						     SLICE_ARG(record.name), record.explanation)};
 }
 
-/* A failed lookup neither ends the key's day in DNS, nor activates the key. */
+/* Advances a DKIM rotation by whether the new key's record is published. A failed lookup neither
+ * restarts the day that the key must spend in DNS, nor activates the key. */
 static void advance_rotation(
 	struct round *round, struct op *op, struct slice domain, const struct domain_record *record)
 {
@@ -161,7 +166,7 @@ static struct error *check_domain(struct round *round, const struct domain_info 
 	domain_dns_check(&op, round->watch->options.resolver, &dns);
 	for (size_t i = 0; i < dns.count; i++)
 		advance_rotation(round, &op, domain->name, &dns.records[i]);
-	/* The MX records come first, and have one result. */
+	/* The MX records come first, and share one status. */
 	if (domain->is_elsewhere) {
 		if (dns.records[0].status == RECORD_OK)
 			round->mx.first = arena_printf(&round->op->arena,
@@ -179,7 +184,8 @@ static struct error *check_domain(struct round *round, const struct domain_info 
 	return NULL;
 }
 
-/* What a tenant's domain has lost is shown with the tenant, and is no finding of the server. */
+/* Checks one domain. The lost records of a tenant's domain are reported to that tenant, and are no
+ * health finding of the server. */
 static struct error *check_for_owner(struct round *round, const struct domain_info *domain)
 {
 	const struct losses mx = round->mx, others = round->others;
@@ -224,7 +230,8 @@ static struct error *check_all(struct round *round)
 		for (size_t i = 0; i < count; i++)
 			TRY(check_for_owner(round, &domains[i]));
 	} while (part.has_more);
-	/* A customer who moves a domain away has not broken this server. */
+	/* Lost MX records are an outage only for the server's own domain, or if no domain has
+	 * correct ones. Otherwise a customer may just have moved a domain away. */
 	const bool is_outage = round->has_lost_own_mx || !round->has_right_mx;
 	const struct losses none = {0};
 	show(op, &mx_gone, is_outage ? round->mx : none);

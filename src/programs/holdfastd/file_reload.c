@@ -22,11 +22,13 @@ HEALTH_SIGNAL(file_fails, HEALTH_SERVICE, 1,
 	"reload (to revoke a token, empty its file)",
 	.traits = HEALTH_IS_LOCAL);
 
-/* The ends of the names of the plain files that their modules read again by themselves. */
+/* The settings whose files are read again by their own modules, given by the ends of their
+ * names. */
 static const char *const self_reading[] = {"rules.file", "templates.file", "tls.client_ca",
 	"tls.client_crl", "backup.key_file", "credentials_file", "web_identity_token_file"};
 
-/* A password must not be used with the old name while a new name waits for a restart. */
+/* A changed password file waits for a restart if its user name does, so that the new password is
+ * never used with the old name. */
 static const struct {
 	const char *password, *user;
 } pairs[] = {
@@ -39,7 +41,7 @@ static const struct {
 
 struct named_file {
 	const struct setting *row;
-	uint64_t fingerprint; /* of the version in use */
+	uint64_t fingerprint; /* of the file's content that is in use */
 };
 
 struct file_reload {
@@ -50,7 +52,8 @@ struct file_reload {
 	size_t count;
 };
 
-/* A file that only root can read is compared by its metadata. */
+/* Returns a hash of the file's content, or of its metadata if the file cannot be read, as when only
+ * root may read it. */
 static uint64_t fingerprint_of(const char *path)
 {
 	AUTO_OP(op, "reload");
@@ -99,7 +102,8 @@ static bool has_certificates(const struct setting *row)
 
 static bool needs_restart(const struct setting *row, const char *path, const char *waiting)
 {
-	/* The start reads the token before it drops its privileges. */
+	/* A token file that only root can read needs a restart, because only the start reads it
+	 * with root's privileges. */
 	if (is_admin_token(row))
 		return access(path, R_OK) != 0 && errno != ENOENT;
 	for (size_t i = 0; i < ARRAY_SIZE(pairs); i++)
@@ -138,7 +142,8 @@ static void add_file(void *context, const struct setting *row)
 	const char *path = path_of(&op, files->config, row);
 	*HEAP_PUSH(files->items, files->count) = (struct named_file){row, fingerprint_of(path)};
 
-	/* The certificates may become invalid before their first use. */
+	/* The certificates are loaded now, because the file may be invalid by the time of their
+	 * first use. */
 	if (*path && has_certificates(row))
 		(void)ca_file_current(path);
 }
@@ -176,7 +181,8 @@ const char *file_reload_run(struct op *op, struct file_reload *files, const char
 		const bool waits = needs_restart(file->row, path, all);
 		if (waits && !is_listed(slice_from_cstr(all), name))
 			all = arena_printf(&op->arena, "%s%s%s", all, *all ? ", " : "", name);
-		/* A token that stays valid against the operator's will is a finding too. */
+		/* An unreadable admin token is still passed to load(), so that its failure becomes
+		 * a finding: the old token stays valid against the operator's will. */
 		if (waits && !is_admin_token(file->row))
 			continue;
 

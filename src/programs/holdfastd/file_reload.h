@@ -10,11 +10,12 @@
 struct file_reload;
 struct storage;
 
-/* Notes the files as they are now. Both arguments are borrowed. */
+/* Records the present state of the files. The arguments are borrowed. */
 struct file_reload *file_reload_new(
 	const struct config *config, struct admin *admin, const struct storage *storage);
 void file_reload_free(struct file_reload *files);
 
-/* `waiting` lists the settings that wait for a restart; returns it with those of the files. If it
- * is NULL, the configuration was refused, and only the admin token is read. */
+/* Reloads the changed files. `waiting` lists the settings that need a restart, and the result is
+ * that list plus the settings whose files need one. If `waiting` is NULL, the configuration was
+ * refused, and only the admin token is read. */
 const char *file_reload_run(struct op *op, struct file_reload *files, const char *waiting);

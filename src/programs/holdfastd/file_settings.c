@@ -11,7 +11,7 @@ struct file_walk {
 	struct op *op;
 	const struct config *config;
 	struct error *(*check)(struct file_walk *walk, const struct setting *row, const char *path);
-	const char *previous_path; /* for a key, that of its certificate */
+	const char *previous_path; /* for a key file, the path of its certificate */
 	struct error *err;
 };
 

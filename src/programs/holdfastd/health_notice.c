@@ -23,14 +23,14 @@
 /* In the data directory: the findings that the operator has been told of, one on each line. */
 #define TOLD_FILE "HEALTH_TOLD"
 #define WATCHED_MAX 64
-#define TEXT_MAX 900 /* so that it fits on a line of a mail */
+#define TEXT_MAX 900 /* keeps a finding within one line of a mail */
 #define SUBJECT_MAX 100
 #define SAME_LETTERS 40
 #define TIMEOUT_MS 20000
 
 struct watched {
 	char text[TEXT_MAX + 1];
-	uint64_t first_ns, last_ns; /* when it was seen */
+	uint64_t first_ns, last_ns; /* when the finding was first and last seen */
 	bool is_told, is_local;
 	enum notice_claim claim;
 };
@@ -45,13 +45,15 @@ struct health_notice {
 	struct http_client *http;
 	struct watched watched[WATCHED_MAX];
 	size_t count;
-	uint64_t now_ns; /* of this round */
+	uint64_t now_ns; /* the time of the current round */
 	bool is_recorded, mail_fails, ping_fails;
 };
 
 /* ---- Following findings ---- */
 
-/* A finding keeps its beginning, apart from numbers and plurals. Its end may quote any error. */
+/* Returns the key by which a finding is recognised: the start of its text, without digits and the
+ * letter s, so that counts and plurals may change. The end of the text is not used, because it may
+ * quote any error. */
 static struct slice name_of(const char *text, char letters[static SAME_LETTERS])
 {
 	size_t count = 0;
@@ -67,11 +69,12 @@ static bool is_same_finding(const char *a, const char *b)
 	return slice_equal(name_of(a, first), name_of(b, second));
 }
 
-/* NULL if there is no room; the finding then waits for others to clear. */
+/* Records that a finding was seen in this round. Returns NULL if the table is full; the finding is
+ * then followed only after others have cleared. */
 static struct watched *see(struct health_notice *notice, struct slice text)
 {
 	struct watched seen = {.first_ns = notice->now_ns}, *known = notice->watched;
-	/* It may quote a remote server. */
+	/* Only printable ASCII is kept, because the text may quote a remote server. */
 	for (size_t i = 0; i < MIN_OF(text.len, (size_t)TEXT_MAX); i++)
 		seen.text[i] = AT(text, i) >= ' ' && AT(text, i) <= '~' ? (char)AT(text, i) : '?';
 	while (known < notice->watched + notice->count && !is_same_finding(known->text, seen.text))
@@ -91,7 +94,8 @@ static bool has_persisted(const struct watched *watched)
 	       watched->last_ns - watched->first_ns >= health_notify_after_ms * NS_PER_MS;
 }
 
-/* The wait keeps a finding that comes and goes from causing a mail each time. */
+/* A finding counts as cleared only after health.notify_after, so that one which comes and goes does
+ * not cause a mail each time. */
 static bool has_cleared(const struct health_notice *notice, const struct watched *watched)
 {
 	return notice->now_ns - watched->last_ns >= health_notify_after_ms * NS_PER_MS;
@@ -99,7 +103,8 @@ static bool has_cleared(const struct health_notice *notice, const struct watched
 
 enum news { NEWS_NEW, NEWS_CLEARED, NEWS_OPEN, NEWS_NONE };
 
-/* A finding that kept its own mail from being delivered is told when it has cleared. */
+/* Decides what the next mail says about a finding. A finding that kept its own notice from being
+ * delivered is still reported once it has cleared. */
 static enum news news_of(const struct health_notice *notice, const struct watched *watched)
 {
 	if (!has_persisted(watched) || (!watched->is_told && watched->claim != CLAIM_OURS))
@@ -111,9 +116,10 @@ static enum news news_of(const struct health_notice *notice, const struct watche
 	return watched->is_told ? NEWS_OPEN : NEWS_NEW;
 }
 
-/* One node tells of a cause that several see. Its claim outlasts the time by which the nodes' views
- * may differ; if it then lapses while the finding is open, another node takes over. A claim that
- * fails counts as ours, because a second mail is better than none. */
+/* Claims each finding in the store, so that only one of the nodes that see it sends a mail. A claim
+ * lasts longer than the nodes' views may differ; if it lapses while the finding is open, another
+ * node takes over. If the store cannot be asked, the claim counts as ours, because a second mail is
+ * better than none. */
 static void claim_findings(struct op *op, struct health_notice *notice)
 {
 	const uint64_t lasts_us =
@@ -158,8 +164,8 @@ static struct error *record(struct op *op, struct health_notice *notice)
 
 /* ---- The mail ---- */
 
-/* The cause in the first finding of that kind, without its advice. It ends before any "=", so
- * that quoted text cannot form an encoded word. */
+/* Returns the mail's subject: the first finding with this `news`, without its advice. The subject
+ * ends before any "=", so that quoted text cannot form an encoded word. */
 static const char *subject_of(
 	struct arena *arena, const struct health_notice *notice, enum news news)
 {
@@ -179,7 +185,8 @@ static struct slice compose(struct op *op, const struct health_notice *notice, s
 		[NEWS_CLEARED] = "This has cleared:",
 		[NEWS_OPEN] = "This is still open:"};
 	const char *host = notice->service->server_name;
-	/* It is one of ours, so a forwarded notice is signed and passes DMARC. */
+	/* From uses the operator's domain, which is one of ours, so that a forwarded notice is
+	 * signed and passes DMARC. */
 	const struct slice domain = slice_from(to, slice_find_char(to, '@') + 1);
 	struct buf out = buf_in(&op->arena);
 	buf_printf(&out,
@@ -203,7 +210,8 @@ static struct slice compose(struct op *op, const struct health_notice *notice, s
 	return buf_as_slice(&out);
 }
 
-/* It has no sender and passes no filter, like a bounce, so that a dead filter can be reported. */
+/* Sends the notice. Like a bounce, it has an empty sender and passes no filter, so that it can also
+ * report a filter that is down. */
 static struct error *send_mail(struct op *op, struct health_notice *notice,
 	struct delivery_recipient to, const size_t counts[static NEWS_NONE + 1])
 {
@@ -232,14 +240,15 @@ static struct error *report_failure(
 			watched->is_local = report->items[i].traits & HEALTH_IS_LOCAL;
 	}
 	claim_findings(op, notice);
-	/* A finding that is hidden has not cleared. */
+	/* A partial report may omit findings that are still open, so none that was mailed counts as
+	 * cleared. */
 	for (size_t i = 0; i < notice->count && report->is_partial; i++)
 		if (notice->watched[i].is_told)
 			notice->watched[i].last_ns = notice->now_ns;
 	for (size_t i = 0; i < notice->count; i++)
 		counts[news_of(notice, &notice->watched[i])]++;
-	/* In every round, so that an address which leads to nobody is a finding before it is
-	 * needed. */
+	/* The operator's address is resolved in every round, so that an address without a recipient
+	 * becomes a finding before a notice needs it. */
 	struct delivery_recipient to = {0};
 	struct error *unresolved = operator_resolve(
 		op, notice->service->accounts, &to.address, &to.targets, &to.target_count);
@@ -294,7 +303,8 @@ static struct error *look(struct op *op, void *context, uint64_t *ret_pause_ns)
 		log_warn(op, "health-notice-failed", FIELD_ERROR(op, err));
 	notice->mail_fails = err != NULL;
 	*ret_pause_ns = mail_probe_interval_ms * NS_PER_MS;
-	/* An outage, and an address that leads to nobody, have findings of their own. */
+	/* Only a full mailbox counts as this job's failure. An outage, and an address without a
+	 * recipient, have findings of their own. */
 	return err && err->kind == ERR_LIMIT ? err : NULL;
 }
 
@@ -318,11 +328,12 @@ struct health_notice *health_notice_start(const struct delivery_service *service
 				       "mailbox of server.operator";
 	notice->http = http_client_new(
 		&(struct http_config){.connect_ms = TIMEOUT_MS / 2, .timeout_ms = TIMEOUT_MS});
-	/* Without the file, the operator is only told a second time. */
+	/* If TOLD_FILE cannot be read, the only harm is that the operator is notified again. */
 	struct error *err = recall(&op, notice);
 	if (err)
 		log_warn(&op, "health-notice-failed", FIELD_ERROR(&op, err));
-	/* A node that keeps crashing at its start must not look well to the monitor. */
+	/* The first round is delayed, so that a node which keeps crashing after its start never
+	 * pings the outside monitor. */
 	periodic_start(
 		&notice->job, "health-notice", mail_probe_interval_ms * NS_PER_MS, look, notice);
 	return notice;

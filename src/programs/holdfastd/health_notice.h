@@ -1,7 +1,7 @@
 #pragma once
 
-/* Brings health to an operator who does not ask: by mail (health.notify_after), and through an
- * outside monitor (health.ping_url). */
+/* Reports the node's health without being asked: by mail to the operator (health.notify_after), and
+ * to an outside monitor (health.ping_url). */
 
 #include "base/health.h"
 #include "mta/local/deliver.h"
@@ -9,7 +9,7 @@
 
 struct health_notice;
 
-/* NULL if neither is set. Borrows its arguments. */
+/* Returns NULL if neither setting is set. The arguments are borrowed. */
 struct health_notice *health_notice_start(const struct delivery_service *service,
 	const struct data_directory *data, struct uuid node,
 	void (*find_faults)(struct op *op, void *context, struct health_report *report),

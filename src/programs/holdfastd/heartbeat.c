@@ -50,7 +50,7 @@ HEALTH_SIGNAL(ended_health, HEALTH_NODES, 10,
 #define POLL_TIMEOUT_NS NS_PER_S
 #define POLLED_TOGETHER 64
 #define RARE_POLL_MS UINT64_C(300000)
-/* For changes that no notification may announce. */
+/* The interval of polls while the bus works, but some changes may come without a notification. */
 #define WARY_POLL_MS UINT64_C(15000)
 /* A dated revocation may become visible this long after its timestamp, so each read goes back that
  * far. */
@@ -66,9 +66,9 @@ struct heartbeat {
 	struct roster roster;
 	uint64_t announce_ns, polled_ns, ended_ns;
 	uint64_t published;      /* the trace events published so far */
-	struct hash_map cursors; /* of node_take_ended() */
+	struct hash_map cursors; /* the positions that node_take_ended() keeps */
 	uint64_t ended_us;       /* dated revocations have been read up to this time */
-	struct hash_map ended;   /* kind and account -> time of the last one applied */
+	struct hash_map ended;   /* kind and account -> time of the last applied request */
 	struct periodic job;
 	bool has_unheard;       /* another live node lacks the bus */
 	bool has_unpolled;      /* the last round could not read an account */
@@ -79,7 +79,7 @@ struct heartbeat {
 
 struct seen {
 	uint64_t modseq;
-	bool is_watched; /* in this round */
+	bool is_watched; /* a session subscribes to the account in this round */
 };
 
 /* Records the account's MODSEQ. Returns true if it has changed since the last poll, or this is the
@@ -261,7 +261,8 @@ static struct error *unlock(
 	return NULL;
 }
 
-/* The sessions that began before `before_ns` end. Returns false if an unlock has failed. */
+/* Applies a revocation or an unlock from another node. A revocation ends the sessions that began
+ * before `before_ns`. Returns false if an unlock has failed. */
 static bool apply_request(struct op *op, const struct heartbeat *heartbeat,
 	const struct ended_account *request, uint64_t before_ns)
 {
@@ -287,7 +288,7 @@ static struct error *apply_numbered(struct op *op, struct heartbeat *heartbeat)
 	return NULL;
 }
 
-/* Nodes write dated requests below feature level 9. */
+/* Applies the requests that are ordered by a timestamp, which nodes write below feature level 9. */
 static struct error *apply_dated(struct op *op, struct heartbeat *heartbeat)
 {
 	const uint64_t now_us = clock_realtime_us(), now_ns = clock_monotonic_ns();
@@ -343,8 +344,8 @@ static void skip_earlier_revocations(struct heartbeat *heartbeat)
 
 /* ---- Callbacks of the bus ---- */
 
-/* It does not update `seen`. If the notification arrives before the rows are readable here, the
- * next poll still finds the change. */
+/* Wakes the account's sessions. `seen` is not updated, so the next poll still finds the change if
+ * the notification has arrived before the rows are readable here. */
 static void on_notification(void *context, const struct bus_notification *hint)
 {
 	metric_add(&hints, 1);
@@ -377,8 +378,9 @@ static uint64_t poll_interval_ms(const struct heartbeat *heartbeat)
 	uint64_t interval_ms = app_config.bus_poll_ms;
 	if (!heartbeat->bus->reaches_others || !bus_is_live(heartbeat->bus))
 		return app_config.poll_ms;
-	/* Another data centre may have a bus of its own, and its rows may arrive after their
-	 * notification. A failed round may have been the one that follows lost notifications. */
+	/* Polls are more frequent if notifications may be missing. Another data centre may have its
+	 * own bus, or its rows may arrive after their notification. A failed poll may have been the
+	 * one that was to make up for lost notifications. */
 	if (!interval_ms)
 		interval_ms = !site_is_alone(mail_store_engine(heartbeat->store)) ||
 					      heartbeat->has_unpolled || heartbeat->has_unheard
@@ -405,7 +407,8 @@ static struct error *exchange_changes(struct op *op, void *heartbeat, uint64_t *
 	end_sessions(heartbeat);
 	poll_if_due(heartbeat);
 	*ret_pause_ns = app_config.poll_ms * NS_PER_MS;
-	/* An outage of the store shows in the heartbeat. */
+	/* A temporary error is not this job's failure, because the heartbeat's own finding reports
+	 * an outage of the store. */
 	return error_is_temporary(err) ? &periodic_not_due : err;
 }
 

@@ -38,7 +38,8 @@ static struct error *check_user(
 	return NULL;
 }
 
-/* While LDAP cannot be asked, sessions stay; that outage has a finding of its own. */
+/* Checks one account, once per round. If LDAP is unavailable, the sessions stay open, and another
+ * finding reports that outage. */
 static void check_account(struct op *round, struct ldap_watch *watch, struct hash_map *seen,
 	struct uuid account, struct error **inout_first)
 {

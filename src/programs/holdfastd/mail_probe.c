@@ -72,7 +72,7 @@ static struct error *probe_once(struct op *op, const struct mail_probe *probe)
 	return mailbox_expunge(op, store, account, folder.id, NULL, false, &expunged);
 }
 
-/* It runs more often than the probe is due, to keep the metric current. */
+/* This job runs more often than a probe is due, to keep the metric of the probe's age current. */
 static struct error *probe_if_due(struct op *op, void *context, uint64_t *ret_pause_ns)
 {
 	struct mail_probe *probe = context;
@@ -93,7 +93,8 @@ struct mail_probe *mail_probe_start(const struct delivery_service *service, stru
 	if (!mail_probe_address)
 		return NULL;
 	struct mail_probe *probe = HEAP_NEW(struct mail_probe);
-	/* Without scripts and queues, the message goes to the folder or nowhere. */
+	/* The probe's delivery service has no scripts and no queue, so the message either reaches
+	 * the folder or fails. */
 	*probe = (struct mail_probe){.service = {.accounts = service->accounts,
 					     .store = service->store,
 					     .server_name = service->server_name},

@@ -224,7 +224,8 @@ static void raise_file_limit(struct op *op, const struct config *config)
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) == 0)
 		limit.rlim_cur = limit.rlim_max;
 
-	/* The store's tables get half of the descriptors that base/shortage.h keeps. */
+	/* RocksDB's table files may use an eighth of the limit, which is half of the descriptors
+	 * that base/shortage.h reserves for the stores. */
 	if (!config_is_set(config, "rocksdb.open_files"))
 		rocksdb_limits.open_files = MIN_OF(rocksdb_limits.open_files, limit.rlim_cur / 8);
 
@@ -238,7 +239,8 @@ static void raise_file_limit(struct op *op, const struct config *config)
 						   (unsigned long long)limit.rlim_cur)));
 }
 
-/* After an error, ext4 refuses writes without showing it in the mount's flags. */
+/* Tests for a read-only file system by opening a file for writing. After an error, ext4 refuses
+ * writes without showing that in the mount's flags. */
 static bool is_read_only(struct op *op, const char *data)
 {
 	int lock = open(arena_printf(&op->arena, "%s/LOCK", data), O_RDWR | O_CLOEXEC);
@@ -315,8 +317,8 @@ static void bound_arenas(void)
 {
 	long processors = sysconf(_SC_NPROCESSORS_ONLN);
 	mallopt(M_ARENA_MAX, (int)MAX_OF(processors, 2L));
-	/* Left alone, these rise to the size of the largest message, whose copies then stay
-	 * resident. */
+	/* The thresholds are fixed, because glibc would raise them to the size of the largest
+	 * message, whose copies would then stay resident. */
 	mallopt(M_MMAP_THRESHOLD, MIB(2));
 	mallopt(M_TRIM_THRESHOLD, MIB(8));
 }

@@ -2,7 +2,7 @@
 
 /* Reports the server's state to the service manager (sd_notify(3)), if there is one. */
 
-/* "READY=1", "RELOADING=1", "STOPPING=1". */
+/* `state` is "READY=1", "RELOADING=1" or "STOPPING=1". */
 void notify_manager(const char *state);
 
 /* Keeps the manager's watchdog quiet for as long as the event loops respond. They never wait for a

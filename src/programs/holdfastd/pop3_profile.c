@@ -13,7 +13,7 @@
  * Only what the file sets is refused: a default that would be on has no effect. */
 static const struct {
 	const char *setting;
-	const char *allowed[2]; /* besides the empty value */
+	const char *allowed[2]; /* the accepted values, besides the empty one */
 	const char *reason;
 } unsupported[] = {
 	{"imap.listen", {0}, NO_IMAP},

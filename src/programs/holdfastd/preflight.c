@@ -89,7 +89,8 @@ static struct error *check_data(struct op *op, const char *path)
 			"%s is too long for the control socket; use at most %zu bytes", path,
 			sizeof(control.sun_path) - sizeof("/control"));
 	if (is_missing(path)) {
-		/* systemd creates the default directory at the first start. */
+		/* The default directory need not be creatable, because systemd creates it at the
+		 * first start. */
 		if (strcmp(path, "/var/lib/holdfast") != 0)
 			TRY(check_creatable(op, path));
 	} else {
@@ -99,7 +100,8 @@ static struct error *check_data(struct op *op, const char *path)
 	return app_config.user ? check_reachable(op, path) : NULL;
 }
 
-/* The server creates files in the data directory only after the directory itself. */
+/* Checks that a file can be created. A file in the data directory always passes, because the server
+ * creates that directory first. */
 static struct error *check_new_file(struct op *op, const char *path)
 {
 	const char *data_file = arena_printf(&op->arena, "%s/.", app_config.data);

@@ -35,7 +35,7 @@ static struct error *watch_round(struct op *op, void *context, uint64_t *ret_pau
 	else
 		health_clear(&accounts_went_back);
 
-	/* cassandra_health meets the same errors, and reports them. */
+	/* An error is ignored here, because cassandra_health() meets it too, and reports it. */
 	const char *text;
 	op->deadline_ns = clock_monotonic_ns() + TIMEOUT_NS;
 	if (cassandra_observe_hosts(op, storage->cluster, &storage->cassandra, &text))

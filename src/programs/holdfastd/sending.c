@@ -30,7 +30,8 @@ HEALTH_SIGNAL(stranded_health, HEALTH_QUEUE, 1,
 	"the queue has mail, but outbound.enabled is off; switch it on and restart",
 	.traits = HEALTH_IS_OUTAGE);
 
-/* What an inner server sends back is signed, so forged mail must be recognised on its way in. */
+/* Checks the settings that an inbound route needs. The mail that the inner server sends back out
+ * gets signed, so forged mail must be recognised on its way in. */
 static struct error *check_inbound_needs(struct op *op)
 {
 	if (sending_is_enabled && mailauth_config.mx_checks)
@@ -61,7 +62,8 @@ struct error *sending_check(struct op *op, const char **ret_setting)
 	return rules_check(op, ret_setting);
 }
 
-/* In a cluster, another node may be the one that sends. */
+/* Fails if the queue has mail, which is stranded while sending is off. It is called only for an
+ * embedded store, because in a cluster another node may do the sending. */
 static struct error *find_stranded(struct op *op, struct queue *queue)
 {
 	struct queue_page page = {.limit = 1};
@@ -130,7 +132,8 @@ struct error *sending_open(struct op *op, const struct storage *storage, const c
 	return NULL;
 }
 
-/* Held mail needs no lookup, and relays are found without validation. */
+/* Probes the DNS resolver only if mail depends on it. Held mail needs no lookup, and a relay's
+ * address is resolved without DNSSEC validation. */
 static void probe_resolver_if_used(struct sending *sending)
 {
 	bool sends = sending_is_enabled && !queue_config.holds_outbound;
@@ -172,7 +175,8 @@ void sending_start(struct sending *sending)
 		outbound_start(sending->outbound);
 }
 
-/* A server behind a gateway that makes the checks can listen on its private address. */
+/* Returns true if SMTP listens on port 25 of a public or wildcard address. A private address does
+ * not count, because a gateway may then make the checks. */
 static bool listens_on_public_port_25(struct op *op)
 {
 	struct endpoint *endpoints;

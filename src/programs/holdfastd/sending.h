@@ -23,7 +23,8 @@ struct sending {
 /* ERR_INVALID: *ret_setting is the one at fault. */
 MUST_CHECK struct error *sending_check(struct op *op, const char **ret_setting);
 
-/* Puts a restored queue on hold. What was opened before a failure is for sending_close. */
+/* Opens the components, and puts a restored queue on hold. Call sending_close() after a failure
+ * too. */
 MUST_CHECK struct error *sending_open(struct op *op, const struct storage *storage,
 	const char *server_name, struct sending *sending);
 
@@ -33,13 +34,13 @@ MUST_CHECK struct error *sending_reload(struct op *op, struct sending *sending);
 /* Does nothing unless outbound.enabled or `keeps_local_mail` is set. */
 void sending_start(struct sending *sending);
 
-/* A finding if port 25 is public and unchecked; otherwise NULL. */
+/* Returns a health finding if port 25 is public and smtp.mx_checks is off, or NULL. */
 const char *sending_find_exposure(struct op *op);
 
-/* Appends what an operator should know, as slices. */
+/* Appends the health findings about sending to `findings`, which is an array of slices. */
 void sending_find_faults(struct op *op, struct sending *sending, struct buf *findings);
 
-/* After the front ends have stopped, and before the storage closes. */
+/* Call this after the front ends have stopped, and before the storage closes. */
 void sending_close(struct sending *sending);
 
 /* A note if port 25 is public, and has neither a filter nor a gateway; otherwise NULL. It is no

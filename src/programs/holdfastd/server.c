@@ -243,11 +243,12 @@ struct error *server_check(struct op *op, const struct config *config, bool is_s
 		return config_fault(op, config, "user", err->message);
 	err = check_all(op, config);
 	privileges_take_back();
-	/* The start reads the token before it drops its privileges. */
+	/* The token file is checked with the original privileges, because the start reads it before
+	 * dropping them. */
 	return err ? err : check_file(op, config, "admin.token_file");
 }
 
-/* A backup can still save what is readable. */
+/* Starts a backup at once, which can still save what is readable. */
 static void engine_damaged(void *context)
 {
 	backup_watch_hurry();
@@ -308,7 +309,8 @@ static struct error *bind_and_drop(struct op *op, struct server *server)
 static void account_changed(void *context, struct account_id account, uint64_t modseq)
 {
 	struct server *server = context;
-	/* PostgreSQL's bus gives each account to one node, which then sends each event once. */
+	/* With PostgreSQL, consumers with cursors are left to the bus. It gives each account to one
+	 * node, so that no event is sent twice. */
 	const bool needs_one_node =
 		server->storage.postgresql && consumers_have_cursors(server->storage.consumers);
 	const struct bus_notification hint = {.account = account,
@@ -350,8 +352,9 @@ static const char *find_uncovered_name(struct op *op, const struct server *serve
 		SLICE_ARG(host));
 }
 
-/* Those of a tenant's domain are shown with the tenant. If the store cannot say whose a domain is,
- * they count as the server's. */
+/* Reports the problems of the domains' certificates. Those of a tenant's domain are left out,
+ * because they are shown with the tenant. If a domain's tenant cannot be read, its problems are
+ * reported here. */
 static void find_domain_certificate_faults(
 	struct op *op, const struct server *server, struct health_report *report)
 {
@@ -441,7 +444,8 @@ static bool is_never_ready(void *context)
 	return false;
 }
 
-/* The wait for a database has no end, so the operator must be able to ask about it. */
+/* Serves status and health while the start waits for a database. That wait has no limit, so the
+ * operator must be able to see its reason. */
 static struct error *answer_while_waiting(struct op *op, struct server *server)
 {
 	const struct admin_context context = {.version = program_version,
@@ -734,7 +738,8 @@ static void stop_serving(struct server *server)
 	lanes_stop();
 }
 
-/* If this fails, the operator must confirm that the node is stopped before retiring the store. */
+/* Records that this node has stopped. If that fails, the operator must confirm it by hand before
+ * retiring the store. */
 static void sign_off(const struct storage *storage)
 {
 	AUTO_OP(op, "announce");

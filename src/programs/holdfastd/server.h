@@ -20,8 +20,9 @@ MUST_CHECK struct error *server_start(struct op *op, const struct config *config
 /* Applies reloaded settings. */
 MUST_CHECK struct error *server_reload(struct op *op, struct server *server);
 
-/* Ends a reload, and takes up changed files. `waiting` lists the settings that need a restart, or
- * is NULL after a failure, which health reports. Returns it with the files that need one. */
+/* Ends a reload, and reads the changed files again. `waiting` lists the settings that need a
+ * restart, or is NULL after a failed reload, which health reports. Returns that list plus the
+ * settings whose files need a restart. */
 const char *server_reloaded(struct op *op, struct server *server, const char *waiting);
 
 /* Loads the certificates if their files have changed. */

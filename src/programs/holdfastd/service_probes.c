@@ -11,7 +11,8 @@
 #include "users/auth/oidc_provider.h"
 #include "users/directory/ldap/ldap_settings.h"
 
-/* A login costs the service a password hash, so it is rarer than health.probe_interval. */
+/* A service is probed only once in this many intervals of health.probe_interval, because each login
+ * costs the service a password hash. */
 #define INTERVALS_PER_PROBE 6
 #define AFTER_FAILURE_NS (5 * NS_PER_S)
 #define TIMEOUT_NS (20 * NS_PER_S)
@@ -55,7 +56,8 @@ struct service_probes {
 	} items[SERVICE_COUNT];
 };
 
-/* A service that is down altogether has a finding of its own, and passes here. */
+/* Tries a new connection to the service. A database that is down altogether is skipped, because it
+ * has a finding of its own. */
 static struct error *connect_to(struct op *op, const struct probe *probe)
 {
 	struct storage *storage = probe->storage;

@@ -14,5 +14,6 @@ struct service_probes *service_probes_start(
 	const struct config *config, struct storage *storage, struct bus *bus);
 void service_probes_stop(struct service_probes *probes); /* may be NULL */
 
-/* After a reload: probes at once, also with an LDAP password that was refused. */
+/* Probes all services at once, even with an LDAP password that was refused before. Call it after a
+ * reload. */
 void service_probes_repeat(struct service_probes *probes);

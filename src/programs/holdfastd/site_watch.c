@@ -11,7 +11,7 @@
 METRIC_GAUGE(silent, "data_centres_unreachable", "Data centres that do not answer this node");
 METRIC_GAUGE(not_in, "data_centres_out", "Data centres that are out, or returned and not rejoined");
 
-/* The thresholds are seconds, roughly. */
+/* The thresholds count calls of site_watch_once(), and so are roughly in seconds. */
 HEALTH_SIGNAL(view_health, HEALTH_DATA_CENTRES, 10,
 	"the state of the data centres cannot be read; check the local Cassandra hosts");
 HEALTH_SIGNAL(cut_health, HEALTH_DATA_CENTRES, 10,

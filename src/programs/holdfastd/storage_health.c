@@ -13,7 +13,8 @@
 #include "programs/runtime/storage_postgresql.h"
 #include "mail/store/content/held_content.h"
 
-/* The only store that is asked while the caller waits. */
+/* The health check's timeout for Cassandra, which is the only store that the check queries
+ * directly. */
 #define CASSANDRA_TIMEOUT_NS (3 * NS_PER_S)
 #define INODES_ENOUGH ((fsfilcnt_t)100000)
 
@@ -78,7 +79,8 @@ static const char *find_disk(struct op *op, const struct storage *storage, bool 
 		rule);
 }
 
-/* A file system that makes inodes as it needs them reports none. */
+/* Returns a finding if the disk is running out of inodes, or NULL. A file system that allocates
+ * inodes on demand reports a total of 0, and gets no finding. */
 static const char *find_inodes(struct op *op, const struct storage *storage)
 {
 	struct statvfs disk;

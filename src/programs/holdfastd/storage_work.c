@@ -70,8 +70,9 @@ static struct error *collect_own_shards(struct op *op, struct storage *storage, 
 	return mail_store_collect_shards(op, storage->mails, &request, ret_removed);
 }
 
-/* A round deletes rows before their content, so none begins while the bucket would refuse. Any
- * other error shows again in the round. */
+/* Returns true if the bucket must not remove objects now. No round of garbage collection may begin
+ * then, because it deletes rows before their content. Any other error is left for the round to
+ * report. */
 static bool is_removal_put_off(const struct content_source *content)
 {
 	AUTO_OP(op, "reclaim");
@@ -135,13 +136,14 @@ static void check_cluster(struct storage *storage)
 		log_warn(&op, "cassandra-doubtful", FIELD_SLICE("what", findings[i]));
 }
 
-/* A step that was cancelled must not hide the failure of another. */
+/* Returns the error to report. A cancelled step must not hide the failure of another step. */
 static struct error *worse_of(struct error *first, struct error *second)
 {
 	return first && (first->kind != ERR_CANCELLED || !second) ? first : second;
 }
 
-/* It has its own thread, so that a hanging content store cannot delay the projections. */
+/* Collects garbage when it is due. This job has its own thread, so that a hanging content store
+ * cannot delay the projections. */
 static struct error *collect_periodically(struct op *op, void *argument, uint64_t *ret_pause_ns)
 {
 	struct storage *storage = argument;
@@ -151,7 +153,8 @@ static struct error *collect_periodically(struct op *op, void *argument, uint64_
 			check_cluster(storage);
 		storage->reclaimed_ns = clock_monotonic_ns();
 		storage->reclaim_credit_ns = last_run_age_ns(storage->folder, DATA_COLLECTED);
-		storage->needs_compaction = true; /* the last process may have left some undone */
+		/* The previous process may have left a compaction undone. */
+		storage->needs_compaction = true;
 	}
 	*ret_pause_ns = WORK_INTERVAL_NS;
 	const uint64_t interval_ns = storage_gc_interval_ms * NS_PER_MS;
@@ -164,14 +167,16 @@ static struct error *collect_periodically(struct op *op, void *argument, uint64_
 	struct error *err = repositories_expire(op, storage->mails, may_collect, storage);
 	struct error *outcome = reclaim(op, storage);
 	err = worse_of(err, outcome);
-	/* A round that was put off, as by the token's wait after a start, is soon tried again. */
+	/* A round that was postponed, as by the wait for the clone check after a start, is tried
+	 * again soon. */
 	const bool is_done = outcome != &periodic_not_due && may_collect(storage);
 	storage->reclaim_credit_ns =
 		is_done ? 0
 			: interval_ns - MIN_OF(interval_ns, app_config.token_period_ms * NS_PER_MS);
 	if (is_done)
 		last_run_record(storage->folder, DATA_COLLECTED);
-	/* In a shared database, rows expire whatever this node has removed. */
+	/* A shared database is compacted in every round, because its rows expire even if this node
+	 * has removed nothing. */
 	storage->needs_compaction |= storage->engine->is_shared;
 	if (storage->needs_compaction && storage->engine->ops->compact)
 		err = worse_of(err, compact(op, storage));

@@ -75,7 +75,7 @@ const char *content_fallback_name(struct arena *arena)
 	return content_fallback ? NEED_ROWS : NULL;
 }
 
-/* It shares the timeouts and limits of the section s3. */
+/* Opens the fallback bucket, with the timeouts and limits of the section s3. */
 static struct error *open_fallback_s3(
 	struct op *op, struct engine *engine, struct blob_store **ret_blobs)
 {
@@ -97,7 +97,8 @@ static struct error *open_fallback_s3(
 	return blob_s3_open(op, &config, ret_blobs);
 }
 
-/* Two endpoints may lead to one bucket, which emptying the fallback would then destroy. */
+/* Refuses a fallback with the same name and prefix as the primary store, even at another endpoint.
+ * Two endpoints may lead to one bucket, which emptying the fallback would destroy. */
 static struct error *check_fallback(struct op *op, enum content_store store)
 {
 	struct blob_store *blobs = NULL;
@@ -175,7 +176,8 @@ static struct error *open_s3(struct op *op, struct engine *engine, struct conten
 	return NULL;
 }
 
-/* Files are local to one machine, so this is not for content that other nodes must read. */
+/* Opens a store that keeps large content in files. It is only for a single node, because other
+ * nodes cannot read the files. */
 static struct error *open_local(struct op *op, uint64_t large, const struct data_directory *data,
 	struct engine *engine, struct content_source *source, struct blob_store **ret_blobs)
 {
@@ -236,13 +238,15 @@ struct error *content_open(struct op *op, enum content_store store,
 	 * is always present, to read content that was stored under another limit. */
 	blobs = blob_inline_new(blobs, engine, content_inline_max);
 	source->stored = blobs;
-	/* Always, too: another node, or an earlier configuration, may have compressed content. */
+	/* This layer is always present too, because another node or an earlier configuration may
+	 * have compressed content. */
 	err = err ? err : blob_sealed_open(op, &blob_sealed_config, blobs, &blobs);
 	if (err) {
 		blob_store_close(blobs);
 		return err;
 	}
-	/* Local stores have the caches of RocksDB and the kernel. */
+	/* Only a remote store gets a cache. Local stores have the caches of RocksDB and the
+	 * kernel. */
 	bool is_far = store == CONTENT_S3 || engine->is_shared;
 	*ret_blobs =
 		is_far && content_cache_bytes ? blob_cache_new(blobs, content_cache_bytes) : blobs;
@@ -284,7 +288,8 @@ static bool probe_folder(struct op *op, const char *folder)
 	return !err;
 }
 
-/* A key without the permission to ask is common, and no fault. */
+/* Checks the bucket's versioning now and then. A failure is only logged, because credentials
+ * commonly lack the permission to ask. */
 static void check_versioning(struct op *op, struct content_source *source)
 {
 	if (source->probes++ % PROBES_PER_VERSIONING_CHECK)
@@ -303,7 +308,8 @@ static struct error *check_owner(
 		return err->kind == ERR_INVALID ? NULL : err; /* ERR_INVALID has its own finding */
 	TRY(blob_owner_end_copy(op, owner));
 
-	/* A large store is verified over many probes, so that the other checks go on. */
+	/* Verification stops after CHECK_NS and continues in the next probe, so that a large store
+	 * does not delay the other checks. */
 	uint64_t until_ns = clock_monotonic_ns() + CHECK_NS;
 	for (bool more = true; more && !*is_stopping && clock_monotonic_ns() < until_ns;) {
 		struct arena_mark mark = arena_mark(&op->arena);
@@ -320,8 +326,8 @@ static bool probe_s3(struct op *op, struct content_source *source, const _Atomic
 	health_record(&s3_fails, op, err);
 	if (err || *is_stopping)
 		return !err;
-	/* Listing the markers can be slow in a versioned bucket. Removals do not rely on this
-	 * check. */
+	/* A settled bucket's owner markers are checked only once per period, because listing them
+	 * can be slow in a versioned bucket. Removals do not rely on this check. */
 	if (!blob_owner_is_settled(source->owner) || clock_monotonic_ns() >= source->owner_due_ns) {
 		err = check_owner(op, source->owner, is_stopping);
 		health_record(&claim_fails, op, err);

@@ -38,13 +38,13 @@ MUST_CHECK struct error *content_check(
 
 /* What content_probe checks. Zero it before content_open. */
 struct content_source {
-	char *folder;              /* of content files; NULL: there is none */
+	char *folder;              /* the directory of content files; NULL: there is none */
 	struct blob_store *s3;     /* borrowed from the opened store; NULL: there is none */
-	struct blob_owner *owner;  /* with `s3` */
+	struct blob_owner *owner;  /* set if `s3` is set */
 	struct blob_store *stored; /* borrowed: the layer below compression and encryption */
-	bool was_unavailable;      /* when it was opened */
+	bool was_unavailable;      /* the bucket did not answer when it was opened */
 	unsigned probes;
-	uint64_t owner_due_ns; /* when a probe next reads the markers */
+	uint64_t owner_due_ns; /* when a probe next reads the bucket's owner markers */
 	/* Borrowed: the stores below all layers. `fallback` may be NULL. */
 	struct blob_store *primary, *fallback;
 	struct blob_owner *fallback_owner;

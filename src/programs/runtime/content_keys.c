@@ -13,7 +13,7 @@
 #include "storage/engine/row_cipher.h"
 #include "storage/schema/hash_secret.h"
 
-/* This file of the data directory lists the needs for keys, one on each line. */
+/* This file of the data directory lists the keys that the store needs, one on each line. */
 #define NEEDED_KEYS_FILE "NEEDED_KEYS"
 
 struct store_needs content_keys_provided(struct op *op, const struct seal_keys *keys)
@@ -52,7 +52,8 @@ struct error *content_keys_load_lost(struct op *op, struct engine *engine)
 	return NULL;
 }
 
-/* A lost key that has come back is needed again, until it is retired. */
+/* Applies the store's list of given-up keys to the keyring. If such a key is in the key file again,
+ * the store needs it again until it is retired. */
 static struct error *track_lost_keys(
 	struct op *op, struct engine *engine, struct store_needs recorded)
 {
@@ -72,7 +73,8 @@ static struct error *track_lost_keys(
 	return NULL;
 }
 
-/* `stored` has the rows of the table. A damaged secret is replaced, which only splits threads. */
+/* Creates the secret of the keyed hashes. `stored` has the table's present rows. A damaged secret
+ * is replaced, at the sole cost that existing mail threads are split. */
 static struct error *create_hash_secret(
 	struct op *op, struct engine *engine, struct slice partition, struct engine_rows stored)
 {
@@ -128,7 +130,8 @@ static const char *needs_path(struct op *op, const char *data)
 	return arena_printf(&op->arena, "%s/" NEEDED_KEYS_FILE, data);
 }
 
-/* The copy serves only holdfastd --check, so a failure to write it stops nothing. */
+/* Copies the list of needed keys to the data directory. A failure is only logged, because only
+ * holdfastd --check reads the copy. */
 static void copy_needs(struct op *op, const char *data, struct store_needs recorded)
 {
 	struct buf text = buf_in(&op->arena);
@@ -185,7 +188,8 @@ struct error *content_keys_check(struct op *op, const char *data)
 	return err;
 }
 
-/* The first key is recorded before anything is written with it. */
+/* Makes the process use these keys. The first key, which encrypts, is recorded as needed before
+ * anything is written with it. */
 static struct error *use_keys(struct op *op, struct engine *engine, const struct seal_keys *keys)
 {
 	struct store_needs recorded;

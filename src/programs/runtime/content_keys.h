@@ -7,12 +7,12 @@
 #include "programs/runtime/storage.h"
 #include "storage/copies/store_record.h"
 
-/* Lists the needs that these keys and content.accept_plain meet. */
+/* Lists the store's needs (store_record.h) that these keys and content.accept_plain meet. */
 struct store_needs content_keys_provided(struct op *op, const struct seal_keys *keys);
 
-/* Makes the rows of the keys that `store accept-loss` has given up count as damaged, and loads the
- * secret of the keyed hashes. A server creates that secret once it encrypts rows. It also copies
- * the recorded keys to the data directory, for content_keys_check(). */
+/* Loads the keys that `store accept-loss` has given up, so that their rows count as damaged. It
+ * also loads the secret of the keyed hashes, which a server creates once it encrypts rows, and
+ * copies the list of needed keys to the data directory. */
 MUST_CHECK struct error *content_keys_refresh(
 	struct op *op, const struct storage *storage, struct store_needs recorded);
 
@@ -23,7 +23,8 @@ MUST_CHECK struct error *content_keys_load_lost(struct op *op, struct engine *en
 /* ERR_INVALID: content.key_file lacks a key that this store, such as a checkpoint, needs. */
 MUST_CHECK struct error *content_keys_require(struct op *op, struct engine *engine);
 
-/* Checks content.key_file against that copy, without opening the store. */
+/* Checks content.key_file against the data directory's list of needed keys, without opening the
+ * store. */
 MUST_CHECK struct error *content_keys_check(struct op *op, const char *data);
 
 /* Reads content.key_file again. ERR_INVALID: it lacks a key that the store needs. After an error

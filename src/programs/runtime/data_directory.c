@@ -11,7 +11,7 @@
 #include "base/file.h"
 
 #define RESERVE_BYTES MIB(4)
-/* The reserve is made only if this much is free. */
+/* The file DATA_RESERVE is created only if this much disk space is free. */
 #define ROOMY_BYTES MIB(256)
 #define START_BYTES KIB(256)
 

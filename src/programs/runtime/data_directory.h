@@ -10,18 +10,17 @@
 #define DATA_FORMAT 6
 
 /* The directory's entries. */
-#define DATA_ROWS "rows"       /* the embedded engine */
-#define DATA_LEDGER "ledger"   /* consistency/ledger.h */
+#define DATA_ROWS "rows"       /* the embedded engine's files */
+#define DATA_LEDGER "ledger"   /* the ledger of consistency/ledger.h */
 #define DATA_CONTENT "content" /* content files */
 #define DATA_NODE "NODE"
 #define DATA_RESERVE "RESERVE"
-#define DATA_COLLECTED "COLLECTED" /* node/last_run.h */
+#define DATA_COLLECTED "COLLECTED" /* the time of the last collection (node/last_run.h) */
 #define DATA_MAILDROPS_COLLECTED "MAILDROPS_COLLECTED"
 #define DATA_FORMAT_FILE "FORMAT"
 #define DATA_RENEWAL "RENEWAL_PENDING" /* exists from a rollback until UIDVALIDITY is renewed */
-#define DATA_QUEUE_RESTORED                                                   \
-	"QUEUE_RESTORED" /* exists from a rollback until the queue is on hold \
-			  */
+/* This file exists from a rollback until the queue is on hold. */
+#define DATA_QUEUE_RESTORED "QUEUE_RESTORED"
 
 struct data_directory {
 	const char *path;
@@ -33,21 +32,22 @@ struct data_directory {
 MUST_CHECK struct error *data_directory_open(
 	struct op *op, const char *path, struct data_directory *ret_directory);
 
-/* Whether data_directory_open would refuse the contents. Changes and locks nothing. */
+/* Fails if data_directory_open() would refuse the directory's contents. It changes and locks
+ * nothing. */
 MUST_CHECK struct error *data_directory_check(struct op *op, const char *path);
 
 /* As data_directory_open, but a pending renewal is accepted. */
 MUST_CHECK struct error *data_directory_open_for_repair(
 	struct op *op, const char *path, struct data_directory *ret_directory);
 
-/* From the first call until the second, data_directory_open refuses the directory. Both are
- * durable. */
+/* These two functions durably begin and end a renewal of UIDVALIDITY. In between,
+ * data_directory_open() refuses the directory. */
 MUST_CHECK struct error *data_directory_begin_renewal(struct op *op, const char *path);
 MUST_CHECK struct error *data_directory_end_renewal(struct op *op, const char *path);
 bool data_directory_needs_renewal(struct op *op, const char *path);
 
-/* After a rollback, queued mail may have been sent already. Beginning a renewal sets this mark too.
- * Both changes are durable. */
+/* These two functions durably set and clear the mark that the queue must be put on hold, because
+ * after a rollback its mail may have been sent already. Beginning a renewal sets the mark too. */
 MUST_CHECK struct error *data_directory_mark_queue(struct op *op, const char *path);
 MUST_CHECK struct error *data_directory_unmark_queue(struct op *op, const char *path);
 bool data_directory_queue_is_restored(struct op *op, const char *path);
@@ -75,7 +75,7 @@ MUST_CHECK struct error *data_directory_read_line(struct op *op,
 MUST_CHECK struct error *data_directory_node_id(
 	struct op *op, const struct data_directory *directory, struct uuid *ret_id);
 
-/* A start writes a few files, even on a disk that another program has filled. This keeps disk space
- * in DATA_RESERVE while there is room, and frees it when there is none. */
+/* Creates the file DATA_RESERVE while the disk has room, and deletes it when the disk is full. A
+ * start must write a few files, even on a disk that another program has filled. */
 MUST_CHECK struct error *data_directory_make_room(
 	struct op *op, const struct data_directory *directory);

@@ -96,7 +96,8 @@ static struct error *find_port(
 	return NULL;
 }
 
-/* Clients cannot be configured without TLS, or with a server.name that is no host name. */
+/* Returns the host name to configure clients with. It is empty if autoconfig is off, there is no
+ * certificate, or the name is not a valid host name. */
 static struct slice find_host(struct op *op, const struct config *config)
 {
 	const char *name = discovery.host ? discovery.host : net_server_name();

@@ -11,7 +11,7 @@ extern const struct setting event_bus_settings[];
 /* Validates the chosen bus's settings. On ERR_INVALID, *ret_setting names the faulty one. */
 MUST_CHECK struct error *event_bus_check(struct op *op, const char **ret_setting);
 
-/* Not started. The engine is borrowed until the bus is stopped. */
+/* Opens the bus, but does not start it. The engine is borrowed until the bus is stopped. */
 MUST_CHECK struct error *event_bus_open(struct op *op, struct engine *engine, struct bus **ret_bus);
 
 /* Returns a health finding about the bus, in the arena, or NULL. */

@@ -95,7 +95,8 @@ static struct error *check_endpoints(struct op *op, const struct config *config)
 	return NULL;
 }
 
-/* A YAML library writes an unquoted 0660 back as 432. Requiring the owner's bits catches that. */
+/* Parses lmtp.socket_mode. The owner's read and write bits are required, which catches the 432 that
+ * a YAML library writes back for an unquoted 0660. */
 static struct error *read_mode(struct op *op, mode_t *ret_mode)
 {
 	const char *text = socket_mode ? socket_mode : "";
@@ -112,7 +113,7 @@ static struct error *read_mode(struct op *op, mode_t *ret_mode)
 	return NULL;
 }
 
-/* Runs before any other thread. */
+/* Call this before other threads start, because getpwnam() and getgrnam() are not thread-safe. */
 static struct error *read_unix_access(
 	struct op *op, struct unix_access *ret_access, const char **ret_setting)
 {

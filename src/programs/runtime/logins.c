@@ -12,11 +12,14 @@
 #include "users/auth/settings.h"
 #include "users/directory/ldap/ldap_users.h"
 
-/* The cache does not notice a password that was changed in LDAP. */
+/* With LDAP, a cached login lasts at most this long, because the cache does not notice a password
+ * that was changed in LDAP. */
 #define LDAP_CACHE_MAX_MS 3600000
 
 struct logins {
-	struct auth_backend front; /* first: the directory's functions, with what is added here */
+	/* The backend that the front ends get: the functions of `directory`, plus this file's
+	 * additions. It must be the first member. */
+	struct auth_backend front;
 	struct local_backend local;
 	struct ldap_backend ldap;
 	const struct auth_backend *directory;

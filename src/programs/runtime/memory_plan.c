@@ -31,13 +31,15 @@ const struct setting memory_settings[] = {
 };
 /* clang-format on */
 
-/* A child for TLS or HTTPS takes about 0.6 MiB, so they get a seventh of the limit. Each attempt
- * has one at a time, and idle connections get the rest. */
+/* The memory limit divided by these gives the number of children and of concurrent delivery
+ * attempts. A child for TLS or HTTPS takes about 0.6 MiB, so the children use a seventh of the
+ * limit. Each attempt has one child at a time, and idle connections get the other children. */
 #define BYTES_PER_CHILD MIB(4)
 #define BYTES_PER_ATTEMPT MIB(5)
 
-/* With the children and node/ahead.h, 88% in all. The rest is for the program, its sessions and
- * their commands. */
+/* Each setting's default is the memory limit divided by `divisor`. With the children and
+ * node/ahead.h, these take 88% of the limit. The rest is for the program, its sessions and their
+ * commands. */
 static const struct {
 	const char *setting;
 	uint64_t divisor;
@@ -47,7 +49,7 @@ static const struct {
 	{"memory.mailbox_cache", 16},
 	{"commit.cache_size", 16},
 	{"rocksdb.cache", 16},
-	{"rocksdb.write_buffer", 32}, /* there are two */
+	{"rocksdb.write_buffer", 32}, /* RocksDB has two such buffers */
 	{"content.cache", 32},
 	{"imap.sort_cache", 32},
 	{"content.summary_cache", 64},
@@ -55,7 +57,7 @@ static const struct {
 	{"outbound.concurrency", BYTES_PER_ATTEMPT},
 };
 
-/* The ceiling must leave room for this many copies of the largest input. */
+/* The default of memory.per_operation is raised to fit this many copies of each of these inputs. */
 static const struct {
 	const char *setting;
 	uint64_t copies;
@@ -92,7 +94,7 @@ uint64_t cgroup_memory_limit(struct op *op, const char *mount, struct slice memb
 		const char *file;
 	} kinds[] = {
 		{SLICE_INIT(""), "memory.max"}, {SLICE_INIT(""), "memory.high"},
-		{SLICE_INIT("memory"), "memory.limit_in_bytes"}, /* version 1 */
+		{SLICE_INIT("memory"), "memory.limit_in_bytes"}, /* cgroup v1 */
 	};
 	uint64_t lowest = UINT64_MAX;
 	for (struct slice path, number, controller; slice_split(&membership, '\n', &path);) {

@@ -6,10 +6,10 @@
 
 extern const struct setting memory_settings[];
 
-/* After the settings are loaded. ERR_INVALID: memory.limit is wrong. */
+/* Call this after the settings are loaded. ERR_INVALID: memory.limit is invalid. */
 MUST_CHECK struct error *memory_plan_make(struct op *op, const struct config *config);
 
-/* After a reload, which may have put a default back. */
+/* Applies the plan again. Call it after a reload, which may have reset a setting to its default. */
 void memory_plan_apply(const struct config *config);
 
 /* The lowest memory limit of a process's cgroups and their parents; UINT64_MAX: none. `membership`

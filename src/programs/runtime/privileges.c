@@ -44,8 +44,9 @@ static void set_home(const char *home)
 		abort();
 }
 
-/* libpq looks for certificates below HOME, and fails if it may not enter root's. Returns the former
- * value on the heap, or NULL if it stays. */
+/* Changes HOME to the user's home if the user may not enter the current one, because libpq looks
+ * for certificates there and would fail. Returns the former value on the heap, or NULL if HOME is
+ * unchanged. */
 static char *leave_closed_home(const struct passwd *user)
 {
 	const char *home = secure_getenv("HOME");
@@ -61,7 +62,8 @@ static struct error *fail_to_act(struct op *op, const char *user)
 	return op_fail(op, ERR_UNAVAILABLE, "cannot act as %s: %s", user, strerror(errno));
 }
 
-/* A user without a name has no further groups. */
+/* Takes on the user's effective ids and groups. A user without a name gets no supplementary
+ * groups. */
 static struct error *lend(struct op *op, const struct passwd *to)
 {
 	const char *name = to->pw_name;
@@ -109,7 +111,7 @@ struct error *privileges_lend_to_owner(struct op *op, const char *path)
 	return lend(op, &(struct passwd){.pw_uid = status.st_uid, .pw_gid = status.st_gid});
 }
 
-/* If root lacks the capability, an access that needs it fails with an error of its own. */
+/* A failure is ignored: an access that needs the capability then fails with an error of its own. */
 void privileges_keep_file_access(void)
 {
 	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
@@ -141,7 +143,7 @@ static gid_t new_group;
 
 static int give_one(const char *path, const struct stat *stat, int type, struct FTW *place)
 {
-	/* The LMTP socket has a group of its own. */
+	/* The LMTP socket is skipped, so that it keeps the group from lmtp.socket_group. */
 	if (type == FTW_F && S_ISSOCK(stat->st_mode) && stat->st_uid == new_owner)
 		return 0;
 	return lchown(path, new_owner, new_group);

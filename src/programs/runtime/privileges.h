@@ -16,8 +16,8 @@ MUST_CHECK struct error *privileges_lend(struct op *op, const char *user);
 MUST_CHECK struct error *privileges_lend_to_owner(struct op *op, const char *path);
 void privileges_take_back(void);
 
-/* While the ids are lent: new files stay the user's, but this thread and those that it starts can
- * again open whatever root can. */
+/* Call this after privileges_lend(). New files still belong to the user, but this thread and those
+ * that it starts can again open whatever root can. */
 void privileges_keep_file_access(void);
 
 /* Changes the owner of the directory and its contents to the user. */
@@ -27,5 +27,5 @@ MUST_CHECK struct error *privileges_give(struct op *op, const char *user, const 
 uid_t privileges_owner(const char *path);
 MUST_CHECK struct error *privileges_give_to(struct op *op, uid_t owner, const char *directory);
 
-/* This cannot be undone. */
+/* Becomes the user permanently. */
 MUST_CHECK struct error *privileges_drop(struct op *op, const char *user);

@@ -14,8 +14,9 @@ static enum postgresql_recovery_step in_database(enum recovery_step step)
 	return step == RECOVERY_RENEW_UIDVALIDITY ? POSTGRESQL_RENEW : POSTGRESQL_HOLD_QUEUE;
 }
 
-/* A node must start with a damaged file, for a last backup. The clone monitor reports the damage.
- */
+/* Checks whether a recovery step is pending. Except for the renewal of UIDVALIDITY, a damaged clone
+ * state is only logged, because a node must still start for a last backup. The clone monitor
+ * reports the damage. */
 static struct error *is_due(
 	struct op *op, const struct storage *storage, enum recovery_step step, bool *ret_is)
 {

@@ -75,7 +75,8 @@ struct error *search_index_check(struct op *op, const char **ret_setting)
 	return NULL;
 }
 
-/* The indexer forgets its rebuilds when the node stops, so their files would stay for ever. */
+/* Opens the index, and first removes the files of unfinished rebuilds. The indexer forgets its
+ * rebuilds when the node stops, so nothing else would remove them. */
 static struct error *open_fts5(
 	struct op *op, const struct fts5_options *options, struct index **ret_index)
 {

@@ -286,7 +286,7 @@ static struct error *open_mail(
 	return NULL;
 }
 
-/* The search index is left out, because it can be rebuilt. */
+/* Sets up checkpoints. They leave out the search index, because it can be rebuilt. */
 static struct error *open_checkpoints(
 	struct op *op, const struct data_directory *data, struct storage *storage)
 {
@@ -339,7 +339,8 @@ static struct error *check_store(struct op *op, void *context)
 {
 	const struct checking *checking = context;
 	struct storage *storage = checking->storage;
-	/* Only a server has an owner. It must not claim a bucket for half of the rows. */
+	/* Only a server sets owner.engine_failed. A server refuses an incomplete restore first, so
+	 * that it does not claim a bucket while rows are missing. */
 	if (storage->owner.engine_failed)
 		TRY(start_step_name_damage(op, "the mark of an incomplete restore",
 			backup_refuse_incomplete_restore(op, storage->engine)));
@@ -379,8 +380,9 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 	TRY(blob_sealed_load_keys(op));
 	TRY(open_rows(op, data, (struct rocksdb_owner){0}, storage));
 
-	/* The caller may write, so older releases must refuse the store. Mail is also taken out of
-	 * a copy whose level is damaged, because no reader needs the level. */
+	/* The feature gate is passed because the caller may write, so older releases must then
+	 * refuse the store. A damaged feature level is tolerated, because reading mail does not
+	 * need it. */
 	struct error *err = feature_gate_pass(op, storage->engine, (struct uuid){0});
 	if (!engine_skip_damaged(op, &task_table, err))
 		TRY(err);

@@ -35,7 +35,7 @@ struct storage {
 	struct ledger *ledger;
 	struct blob_store *blobs;
 	struct content_source content;
-	bool is_checked; /* against its record: store_check.h */
+	bool is_checked; /* the check of store_check.h has passed */
 	struct storage_monitor *monitor;
 	struct mail_store *mails;
 	struct maildrops *maildrops; /* NULL unless the preset is pop3-multi-dc */
@@ -43,12 +43,12 @@ struct storage {
 	struct accounts *accounts;
 	struct search *search; /* NULL: there is no index */
 	struct consumers *consumers;
-	unsigned webhook_events; /* enum webhook_event: those that some hook wants */
+	unsigned webhook_events; /* the enum webhook_event bits that some webhook wants */
 	struct checkpoints *checkpoints;
 	bool is_working;
 	struct periodic worker, reclaimer;
-	uint64_t reclaimed_ns;      /* the reclaimer's; 0 before its first round */
-	uint64_t reclaim_credit_ns; /* the next round comes this much earlier */
+	uint64_t reclaimed_ns;      /* when the reclaimer's last round ended; 0 at first */
+	uint64_t reclaim_credit_ns; /* the reclaimer's next round comes this much earlier */
 	bool needs_compaction;
 	struct cql_cluster *cluster; /* NULL unless the engine is Cassandra */
 	struct cassandra_options cassandra;
@@ -88,13 +88,13 @@ MUST_CHECK struct error *storage_open_copy(struct op *op, const struct data_dire
  * settings. */
 void storage_derive_settings(const struct config *file);
 
-/* As engine.kind names it. */
+/* Returns the engine's name, as in engine.kind. */
 const char *storage_engine_name(void);
 
 /* Where content is kept: "the database", or a bucket and prefix without the endpoint. */
 const char *storage_content_name(struct arena *arena);
 
-/* The same, followed by the fallback store if there is one. */
+/* Like storage_content_name(), followed by the fallback store if there is one. */
 const char *storage_describe_content(struct arena *arena);
 
 /* Does the database take connections? True for the embedded engine. */
@@ -103,5 +103,5 @@ bool storage_is_in_reach(const struct storage *storage);
 /* Returns this node's data centre, or "" if the engine has none. */
 const char *storage_datacenter(const struct storage *storage);
 
-/* Closes in the order that nothing is used after it is gone. */
+/* Closes the components, each after those that use it. */
 void storage_close(struct storage *storage);

@@ -12,7 +12,8 @@
 /* In the data directory: the host IDs of the cluster that this node has used. */
 #define IDENTITY_FILE "CASSANDRA_HOSTS"
 
-/* What the operator has merely tuned is left to cassandra_health. */
+/* Fails if the schema has faults. Options that the operator has merely tuned are left for
+ * cassandra_health() to report. */
 static struct error *check_schema(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
 {
@@ -56,7 +57,8 @@ struct error *storage_open_cassandra(
 	options.cql.connects_everywhere = strchr(options.replication, ',') != NULL;
 	TRY(cql_cluster_open(op, &options.cql, &cluster));
 	struct error *err = check_schema(op, cluster, &options);
-	/* Only now: a first start against the wrong cluster must not tie the node to it. */
+	/* The cluster's identity is saved only after the schema check, so that a first start
+	 * against the wrong cluster does not tie the node to it. */
 	if (!err)
 		err = cql_cluster_save_identity(op, cluster);
 	if (err) {

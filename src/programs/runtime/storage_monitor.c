@@ -23,7 +23,8 @@ HEALTH_SIGNAL(rows_fail, HEALTH_STORAGE, 3,
 	"the row store cannot be read; check the database or, with the embedded store, the disk",
 	.traits = HEALTH_IS_OUTAGE);
 
-/* A failure is confirmed, and a recovery noticed, sooner than the interval. */
+/* The pause after a failed probe. It is short, so that a failure is confirmed and a recovery is
+ * noticed soon. */
 #define AFTER_FAILURE_NS NS_PER_S
 #define ROWS_TIMEOUT_NS (3 * NS_PER_S)
 
@@ -37,7 +38,8 @@ bool health_pings_despite_warnings;
 
 enum probe_kind { PROBE_ROWS, PROBE_CONTENT, PROBE_SEARCH, PROBE_KIND_COUNT };
 
-/* Each has its own thread: a store that hangs must not delay the findings about another. */
+/* Each prober has its own thread, so that a store that hangs does not delay the findings about
+ * another. */
 struct prober {
 	struct storage *storage;
 	enum probe_kind kind;
@@ -48,8 +50,9 @@ struct storage_monitor {
 	struct prober probers[PROBE_KIND_COUNT];
 };
 
-/* A node that was away for so long that the others enabled a level beyond it must stop. Other
- * errors are ignored here, because feature_gate_pass() reports them to health. */
+/* Stops the node if the other nodes have enabled a feature level that this release lacks, as after
+ * a long absence. Other errors are ignored here, because feature_gate_pass() reports them to
+ * health. */
 static void check_feature_level(struct storage *storage)
 {
 	AUTO_OP(op, "rows probe");
@@ -86,7 +89,8 @@ static bool probe_rows(struct storage *storage)
 	return !err && (!storage->postgresql || storage_probe_postgresql(storage));
 }
 
-/* The other probes report a store that does not answer. */
+/* Repeats the store check, and stops the node if the store must not be served. A store that does
+ * not answer is left for the other probes to report. */
 static bool may_serve(struct storage *storage)
 {
 	AUTO_OP(op, "store check");
@@ -107,7 +111,7 @@ static bool probe(struct prober *prober)
 	return prober->kind == PROBE_SEARCH ? search_probe(storage->search) : probe_rows(storage);
 }
 
-/* The probes report on the stores, each with a signal of its own. */
+/* A round never fails, because each probe reports through its own health signal. */
 static struct error *probe_round(struct op *op, void *prober, uint64_t *ret_pause_ns)
 {
 	bool is_healthy = probe(prober);
@@ -123,7 +127,8 @@ static bool has_outage_signal(struct arena *arena)
 	return health_report_outages(&report) > 0;
 }
 
-/* Without a majority, fallback levels may still keep mail going, so that alone is no outage. */
+/* Returns a finding if Cassandra is unavailable, or NULL. A lost majority alone is no outage,
+ * because the fallback consistency levels may keep mail going. */
 static const char *find_cassandra_outage(struct arena *arena, const struct storage *storage)
 {
 	struct cql_host *hosts;
@@ -153,7 +158,8 @@ const char *storage_find_outage(struct arena *arena, const struct storage *stora
 		return NULL;
 	const char *finding = health_signal_finding(&rows_fail, arena);
 	finding = finding ? finding : storage_find_postgresql_outage(arena);
-	/* Other work fails before the probes have confirmed the outage. */
+	/* A database that is out of reach is reported before the probes confirm it, because other
+	 * work is already failing. */
 	return finding || storage_postgresql_is_in_reach(storage) ? finding : rows_fail.problem;
 }
 

@@ -7,8 +7,8 @@
 #include "base/log.h"
 #include "storage/engine/postgresql/postgresql.h"
 
-/* In the data directory: the last term, "synchronous" or "asynchronous", the timeline, and a
- * transaction id. 0a08e81 wrote only the first two. */
+/* This file of the data directory stores struct postgresql_memory: the last term, "synchronous" or
+ * "asynchronous", the timeline, and a transaction id. An early version wrote only the first two. */
 #define MEMORY_FILE "POSTGRESQL_TERM"
 #define PROBE_TIMEOUT_NS (3 * NS_PER_S)
 
@@ -80,7 +80,8 @@ struct error *storage_open_postgresql(
 	p->owner = storage->owner;
 	struct error *err = postgresql_read_settings(&p->lifetime, &p->options, &setting);
 	err = err ? op_wrap(op, op_error_copy(op, err), "%s", setting) : open_engine(op, storage);
-	/* A package upgrade restarts the node before the operator can upgrade the schema. */
+	/* Missing tables are created here, because a package upgrade restarts the node before the
+	 * operator can upgrade the schema. */
 	if (err && err->kind == ERR_NOT_FOUND) {
 		err = postgresql_schema_run(op, &p->options, POSTGRESQL_CREATE);
 		err = err ? err : open_engine(op, storage);

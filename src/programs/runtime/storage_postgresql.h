@@ -4,14 +4,15 @@
 
 #include "programs/runtime/storage.h"
 
-/* One attempt. ERR_UNAVAILABLE and ERR_TIMEOUT may pass. */
+/* Makes one attempt to open the database. After ERR_UNAVAILABLE or ERR_TIMEOUT, a later attempt may
+ * succeed. */
 MUST_CHECK struct error *storage_open_postgresql(
 	struct op *op, const struct data_directory *data, struct storage *storage);
 
 /* For the health probe. True if a write would be confirmed. */
 bool storage_probe_postgresql(struct storage *storage);
 
-/* Health findings, or NULL. */
+/* These two functions return a health finding, or NULL. */
 const char *storage_find_postgresql_outage(struct arena *arena);
 const char *storage_find_standby_fault(
 	struct arena *arena, const struct storage *storage, uint64_t patience_ns);
@@ -21,9 +22,9 @@ const char *storage_durability(const struct storage *storage);
 
 bool storage_postgresql_is_in_reach(const struct storage *storage);
 
-/* The database is not the node's own. Closing then restores the term from before this start, or the
- * right database would look like a former primary. */
+/* Call this if the database turns out to be the wrong one. Closing then restores the term from
+ * before this start, so that the right database does not look like a former primary. */
 void storage_disown_postgresql(struct storage *storage);
 
-/* After the engine is closed. */
+/* Call this after the engine is closed. */
 void storage_close_postgresql(struct storage *storage);

@@ -24,7 +24,8 @@
 
 #define RECORD_TIMEOUT_NS (3 * NS_PER_S)
 #define SAMPLE_TIMEOUT_NS (60 * NS_PER_S)
-/* Messages that are read without a record, and when the settings contradict it. */
+/* The numbers of messages that are read as evidence: SMALL_SAMPLE if the store has no record, and
+ * LARGE_SAMPLE if the settings lack a recorded need. */
 #define SMALL_SAMPLE 64
 #define LARGE_SAMPLE 1000
 #define WRITTEN_NEEDS 2
@@ -78,7 +79,7 @@ struct sample {
 	const struct storage *storage;
 	struct slice *ids;
 	bool is_everything, has_queue;
-	atomic_uint found, missing; /* in the content store */
+	atomic_uint found, missing; /* messages whose content was found or missing */
 	atomic_uint opened, unopened, lacking_key;
 };
 
@@ -91,7 +92,8 @@ static struct error *try_message(struct op *op, void *context, size_t index)
 	bool is_wanted = false;
 	TRY(engine_scan(sample->storage->engine, op, &message_table, sample->ids[index], SLICE_NONE,
 		SLICE_NONE, 2, false, READ_NORMAL, &rows));
-	/* The other kinds of row are also left by a delivery that has failed. */
+	/* Only these kinds of row show that the content must exist. A failed delivery may leave the
+	 * other kinds. */
 	for (size_t i = 0; i < rows.count; i++) {
 		struct reader key = reader_of(rows.rows[i].key);
 		const uint8_t kind = reader_u8(&key);
@@ -131,8 +133,10 @@ static struct error *take_sample(
 	return parallel_each(op, count, try_message, sample);
 }
 
-/* Without a record to go by, some damaged mail must not look like a wrong setting. A new data
- * centre may not have the content yet. */
+/* Checks a sample of the mail when there is no record to compare with. Content counts as misplaced
+ * or undecryptable only if none of the sample works, or a key is lacking, so that some damaged mail
+ * is not taken for a wrong setting. With several data centres missing content is tolerated, because
+ * a new one may not have it yet. */
 static struct error *require_readable(struct op *op, const struct storage *storage)
 {
 	struct sample sample = {0};
@@ -150,8 +154,9 @@ static struct error *require_readable(struct op *op, const struct storage *stora
 	return NULL;
 }
 
-/* With Cassandra, a node that ends can leave its last messages only in their accounts' logs. A
- * sample that is to stand for all mail must have those too. */
+/* Applies the pending log entries, and takes the sample again. With Cassandra, a node that has
+ * stopped can leave its last messages only in their accounts' logs, and a sample that stands for
+ * all mail must include them. */
 static struct error *complete_sample(
 	struct op *op, const struct storage *storage, struct sample *sample)
 {
@@ -169,15 +174,17 @@ static struct error *complete_sample(
 	return take_sample(op, storage, LARGE_SAMPLE, sample);
 }
 
-/* A need ends if all mail is readable without it. A sample is enough only for a bucket that was
- * copied by other means, since that replaces the recorded store instead of joining it.
- * A sample cannot tell which of two buckets is the newer, so it never releases the recorded one. */
+/* Fails unless all mail is readable without `need`, which the settings lack. The sample must cover
+ * all mail, unless the new bucket is a copy of the recorded one that was made by other means. A
+ * sample cannot tell which of two buckets is the newer, so the recorded one is never marked as
+ * released. */
 static struct error *require_unneeded(
 	struct op *op, const struct storage *storage, struct slice need, bool is_new_place)
 {
 	struct sample sample = {0};
 	const char *reason = store_check_explain(op, need)->message;
-	/* From feature level 9, a key also encrypts rows that no sample of mail shows. */
+	/* From feature level 9 on, a missing key is always refused, because it may also encrypt
+	 * rows that no sample of mail covers. */
 	if (slice_starts_with(need, SLICE(NEED_KEY)) && features_allow(FEATURE_LEVEL_9))
 		return refuse(op, reason);
 	struct error *err = take_sample(op, storage, LARGE_SAMPLE, &sample);
@@ -206,7 +213,8 @@ static struct error *record(
 	for (size_t i = needs.count; i-- > 0;) {
 		if (store_needs_have(recorded, needs.items[i]))
 			continue;
-		/* A copy to another engine relies on the content staying where it is. */
+		/* A new content store resets the change log, because a running copy to another
+		 * engine relies on the content staying where it is. */
 		if (log && store_need_is_content_store(needs.items[i]) &&
 			!uuid_is_nil(change_log_state(log).id))
 			TRY(change_log_reset(op, log, (struct uuid){0}));
@@ -251,8 +259,9 @@ static struct error *require_readers(struct op *op, const struct storage *storag
 		     : NULL;
 }
 
-/* A store that was given up still has the oldest mail, so a sample would not show what it lacks. To
- * move back to it, the operator names the present store as the fallback. */
+/* Refuses a content store that the mail was moved out of. It still has the oldest mail, so a sample
+ * would not show what it lacks. To move back to it, the operator names the present store as the
+ * fallback. */
 static struct error *refuse_released_place(struct op *op, struct engine *engine,
 	struct store_needs recorded, struct store_needs provided)
 {
@@ -289,7 +298,8 @@ static struct error *require_fitting_settings(struct op *op, struct storage *sto
 	if (storage->content.fallback)
 		TRY(require_readers(op, storage));
 
-	/* Without our marker, it may be a bucket of the same name at another endpoint. */
+	/* A bucket without our owner marker must pass a sample, because it may be a bucket of the
+	 * same name at another endpoint. */
 	if (storage->content.owner && !is_new_place)
 		TRY(storage->content.was_unavailable
 				? op_fail(op, ERR_UNAVAILABLE, "the object store does not answer")
@@ -310,7 +320,8 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 			: err);
 	TRY(store_require_live(op, &state));
 
-	/* Another node may have dropped a need of this one while no mail had it. */
+	/* The record is read and written again in every check, because another node may have
+	 * dropped a need of this node while no mail depended on it. */
 	TRY(store_needs_get(op, storage->engine, &recorded));
 	TRY(refuse_released_place(op, storage->engine, recorded, provided));
 	if (storage->is_checked) {

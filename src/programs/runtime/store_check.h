@@ -5,8 +5,8 @@
 #include "programs/runtime/storage.h"
 #include "storage/copies/store_record.h"
 
-/* What the settings can read. The first two are the content store and the key that they write with.
- */
+/* Returns the needs that the settings meet. The first two are the content store and the key with
+ * which new mail is written. */
 struct store_needs store_check_provided(struct op *op, const struct storage *storage);
 
 /* Returns ERR_INVALID, which names the setting that would provide the need. */
@@ -17,12 +17,12 @@ struct error *store_check_explain(struct op *op, struct slice need);
  * store_check_again catches up. Run it as a step (start_step.h), so that the record is read. */
 MUST_CHECK struct error *store_check(struct op *op, struct storage *storage);
 
-/* The same, but a check that cannot be made is an error. */
+/* Like store_check(), but a check that cannot be made is an error. */
 MUST_CHECK struct error *store_check_strictly(struct op *op, struct storage *storage);
 
-/* For a running node, which must stop after ERR_INVALID. Call it from the thread of content_probe.
- */
+/* Repeats the check in a running node, which must stop after ERR_INVALID. Call it from the thread
+ * of content_probe(). */
 MUST_CHECK struct error *store_check_again(struct op *op, struct storage *storage);
 
-/* Replaces the record by what the settings provide, whatever mail that leaves unreadable. */
+/* Replaces the record with what the settings provide, even if that leaves mail unreadable. */
 MUST_CHECK struct error *store_check_accept(struct op *op, struct storage *storage);

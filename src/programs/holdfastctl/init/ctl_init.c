@@ -45,7 +45,7 @@ static struct error *create_postmaster(
 	return unless_exists(err);
 }
 
-/* RFC 2142 asks for it, and block lists write to it. */
+/* Creates the alias abuse@, which RFC 2142 requires and to which block lists send their reports. */
 static struct error *create_abuse_alias(
 	struct op *op, struct accounts *accounts, struct slice domain)
 {
@@ -74,7 +74,7 @@ static void print_records(struct op *op, const struct init_plan *plan, const str
 	const struct client_setup *clients)
 {
 	const char *host = arena_cstr(&op->arena, dns->host);
-	/* A container's ports are published for IPv4 only. */
+	/* A container needs no AAAA record, because its ports are published for IPv4 only. */
 	printf("\nPublish these DNS records, and %s and PTR records for %s:\n\n",
 		plan->is_in_container ? "A" : "A, AAAA", host);
 	for (size_t i = 0; i < dns->count; i++) {
@@ -108,7 +108,8 @@ static struct error *fill(struct op *op, struct offline *offline, const struct i
 	return err;
 }
 
-/* The server never turns validation off by itself, because an attacker could provoke that. */
+/* Turns DNSSEC validation off if the resolver strips DNSSEC records. Only init does so. The running
+ * server never does, because an attacker could provoke it. */
 static struct error *probe_resolver(struct op *op, const struct init_plan *plan)
 {
 	bool strips = false;
@@ -125,7 +126,8 @@ static struct error *probe_resolver(struct op *op, const struct init_plan *plan)
 	return NULL;
 }
 
-/* This comes before any file is written, so that a mistake leaves nothing behind. */
+/* Creates the PostgreSQL schema. This step precedes the writing of any file, so that a wrong
+ * --postgres leaves nothing behind. */
 static struct error *create_schema(struct op *op, const char *connection)
 {
 	struct postgresql_options options = {.connect_timeout_ms = CONNECT_TIMEOUT_MS};
@@ -161,7 +163,7 @@ static struct error *set_up(struct op *op, struct offline *offline, struct init_
 	if (plan->encrypts)
 		TRY(init_add_content_key(op, plan, false));
 	TRY(open_stores(op, offline, plan));
-	/* The image renames the file, and prints its final name. */
+	/* In a container, the image renames the configuration file, and prints its final name. */
 	if (!plan->is_in_container)
 		printf("Wrote %s.\n", plan->config_path);
 	if (plan->backup_path)
@@ -197,7 +199,8 @@ static struct error *choose_user(struct op *op, struct init_plan *plan)
 	const char *name = plan->user ? plan->user : "holdfast";
 	const bool is_named = plan->user || geteuid() == 0;
 	const struct passwd *user = is_named ? getpwnam(name) : getpwuid(geteuid());
-	/* A container may run under an id without a name. Only root uses the setting. */
+	/* A container may run under a user id that has no name. That is harmless, because the
+	 * setting `user` matters only to root. */
 	if (!user && !is_named) {
 		plan->user = name;
 		return NULL;
@@ -283,7 +286,7 @@ static int init(struct ctl *ctl)
 	struct error *err = run(&ctl->op, &plan, ctl->arguments);
 	if (err)
 		return ctl_complain(&ctl->op, err);
-	/* The image starts it by itself. */
+	/* In a container, the image starts the server itself. */
 	if (!plan.is_in_container)
 		puts("\nStart the server with: systemctl enable --now holdfast");
 	return EXIT_SUCCESS;

@@ -29,7 +29,7 @@
 
 #define CONFIG_MAX MIB(16)
 #define TOKEN_LENGTH 40
-/* holdfast.service lets the server write to these two. */
+/* The two directories that holdfast.service lets the server write to. */
 #define USUAL_DATA "/var/lib/holdfast"
 #define USUAL_BACKUP "/var/backups/holdfast"
 
@@ -44,7 +44,8 @@ const char *init_secret(struct arena *arena, size_t length)
 	return text;
 }
 
-/* The installed file has only comments, empty sections, `user` and `data`. */
+/* Returns true if the operator has added settings. The packaged file has only comments, empty
+ * sections, `user` and `data`. */
 static bool has_settings(struct slice text)
 {
 	struct slice line;
@@ -88,7 +89,8 @@ static struct error *make_way(struct op *op, struct init_plan *plan)
 			       ? op_fail(op, ERR_EXISTS, "%s exists; move it away first", old)
 			       : file_fail(op, "create", old);
 	plan->old_path = old;
-	/* Release 0.9.0 erases all but one day of the vault if the file loses this line. */
+	/* The new file keeps the line compatibility_level, because release 0.9.0 erases all but one
+	 * day of the vault without it. */
 	plan->keeps_level =
 		names_level(text) && !names_level(slice_from_cstr(plan->store_settings));
 	return NULL;
@@ -101,7 +103,8 @@ struct error *init_take_config_back(struct op *op, const struct init_plan *plan)
 	return failed ? file_fail(op, "take back", path) : file_sync_name(op, path);
 }
 
-/* The server reads the file through its group, and cannot change it. */
+/* Gives the file to root and the server's group, so that the server can read it but not change
+ * it. */
 static struct error *share(
 	struct op *op, const struct init_plan *plan, const char *path, mode_t mode)
 {
@@ -127,7 +130,7 @@ static struct error *make_folder(struct op *op, const struct init_plan *plan, co
 	return share(op, plan, path, 0755);
 }
 
-/* A JSON string is a YAML string. */
+/* Quotes the text for YAML by encoding it as JSON, which is a subset of YAML. */
 static const char *quoted(struct op *op, const char *text)
 {
 	json_auto_t *string = json_string_nocheck(text);
@@ -163,7 +166,8 @@ static struct error *prepare_database(
 	return NULL;
 }
 
-/* In a cluster, all nodes must see the same destination, which only the operator can name. */
+/* Chooses a default backup directory. A cluster gets none, because all its nodes must see the same
+ * destination, which only the operator can name. */
 static struct error *choose_backup(struct op *op, struct init_plan *plan)
 {
 	if (plan->backup_path || plan->connection || plan->stores_path)
@@ -203,10 +207,12 @@ static const char *backup_settings_of(struct op *op, const struct init_plan *pla
 		quoted(op, plan->backup_path));
 }
 
-/* rspamd takes cron's terse mail for spam. */
+/* Only the mail of untrusted clients is checked, because rspamd takes cron's terse mail for
+ * spam. */
 #define RSPAMD_SETTINGS "rspamd:\n  url: http://127.0.0.1:11333\n  clients: untrusted\n"
 
-/* rspamd asks no password of a client on loopback. */
+/* Returns the section rspamd. learn_url needs no password, because rspamd asks none of a client on
+ * loopback. */
 static const char *rspamd_settings(const struct init_plan *plan)
 {
 	if (!plan->has_rspamd)
@@ -238,7 +244,8 @@ static struct error *write_acme_options(
 		0644);
 }
 
-/* It continues the section mta_sts. */
+/* Returns the settings for a node of a cluster. The text must follow the section mta_sts, which its
+ * first line continues. */
 static const char *shared_settings(struct op *op, const struct init_plan *plan)
 {
 	struct buf text = buf_in(&op->arena);
@@ -329,7 +336,8 @@ static struct error *add_settings(struct op *op, const struct init_plan *plan, c
 	return file_write(op, plan->config_path, O_APPEND, slice_from_cstr(text));
 }
 
-/* The file of --stores may have the section already, and YAML tools keep only one of two. */
+/* Adds a setting to the section `heading`, and creates the section only if it is missing. The file
+ * of --stores may have it already, and YAML tools keep only one of two equal sections. */
 static struct error *add_to_section(
 	struct op *op, const struct init_plan *plan, const char *heading, const char *setting)
 {

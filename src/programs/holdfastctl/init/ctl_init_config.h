@@ -12,38 +12,41 @@ struct init_plan {
 	const char *connection; /* to PostgreSQL; NULL: the embedded engine */
 	/* The file of --stores, and its text. NULL: there is none. */
 	const char *stores_path, *store_settings;
-	bool stores_set_anchor; /* init would set dns.trust_anchor a second time */
-	/* For a node of several; NULL: the setting's default. The names are normalised. */
+	bool stores_set_anchor; /* the file of --stores sets dns.trust_anchor, so init must not */
+	/* Settings for a node of a cluster. NULL means the setting's default. The host names are
+	 * normalised. */
 	const char *replication, *shared_name, *mx_hosts;
 	bool is_forced, wants_acme, encrypts, is_in_container;
-	/* Unless it is given, init_write_config() chooses. NULL: the server makes no backups. */
+	/* The backup directory. If the operator gives none, init_write_config() chooses it, and
+	 * leaves NULL if the server is to make no backups. */
 	const char *backup_path;
 	/* Set by init_look_around(). */
-	const char *folder; /* of the configuration */
+	const char *folder; /* the directory of the configuration file */
 	bool has_rspamd, has_redis, has_sendmail;
 	/* Set by init_write_config(). */
 	const char *token_path;
 	const char *old_path; /* where the replaced configuration is; NULL: there was none */
-	bool keeps_level;     /* the new file inherits compatibility_level from it */
+	bool keeps_level;     /* the new file inherits compatibility_level from the old one */
 
 	const char *acme_path; /* NULL: the server gets no certificate by itself */
 };
 
-/* ERR_EXISTS: the file has settings of its own, and the plan is not forced. Existing certificates
- * and tokens are kept. */
+/* Writes the configuration. ERR_EXISTS: the file already has the operator's settings, and
+ * `is_forced` is not set. Existing certificates and tokens are kept. */
 MUST_CHECK struct error *init_write_config(struct op *op, struct init_plan *plan);
 
-/* Undoes that after a failure, so that init can be repeated without --force. */
+/* Undoes init_write_config() after a later step has failed, so that init can be repeated without
+ * --force. */
 MUST_CHECK struct error *init_take_config_back(struct op *op, const struct init_plan *plan);
 
-/* Random letters and digits, none of which looks like another. */
+/* Returns random letters and digits, without those that are easily confused. */
 const char *init_secret(struct arena *arena, size_t length);
 
 /* Adds dns.trust_anchor to the configuration that was written. */
 MUST_CHECK struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan);
 
-/* Creates the file content.key beside the configuration unless it exists, names it there, and says
- * how to keep it. */
+/* Creates the file content.key beside the configuration unless it exists, and adds it to the
+ * configuration. It also prints advice on keeping the key safe. */
 MUST_CHECK struct error *init_add_content_key(
 	struct op *op, const struct init_plan *plan, bool accepts_plain);
 
@@ -51,5 +54,6 @@ MUST_CHECK struct error *init_add_content_key(
 MUST_CHECK struct error *init_write_file(struct op *op, const struct init_plan *plan,
 	const char *path, const char *text, mode_t mode);
 
-/* Call it once the store has its first domain and user. */
+/* Adds `store_exists: yes` to the configuration. Call it once the store has its first domain and
+ * user. */
 MUST_CHECK struct error *init_record_store(struct op *op, const struct init_plan *plan);

@@ -25,7 +25,8 @@ static bool is_installed(struct arena *arena, const char *program)
 	return false;
 }
 
-/* /etc/rspamd is beside /etc/holdfast. */
+/* Returns the path of a file of rspamd, whose directory is beside ours, as /etc/rspamd is beside
+ * /etc/holdfast. */
 static const char *rspamd_file(struct arena *arena, const struct init_plan *plan, const char *name)
 {
 	return arena_printf(
@@ -97,7 +98,8 @@ void init_restore_rspamd(struct op *op, const struct config *config, const char 
 
 /* ---- Ports ---- */
 
-/* The link in /proc/PID/fd of a socket that listens on the port; NULL if there is none. */
+/* Returns the target that a link in /proc/PID/fd has for the socket listening on the port, or NULL
+ * if there is no such socket. */
 static const char *find_listening_socket(struct op *op, const char *table_path, unsigned port)
 {
 	enum { LOCAL = 1, STATE = 3, INODE = 9, COLUMN_COUNT };
@@ -117,7 +119,7 @@ static const char *find_listening_socket(struct op *op, const char *table_path, 
 	return NULL;
 }
 
-/* NULL: nothing listens on the port. */
+/* Returns the name of the program that listens on the port, or NULL if none does. */
 static const char *find_holder(struct op *op, unsigned port)
 {
 	const char *socket = find_listening_socket(op, "/proc/net/tcp", port);

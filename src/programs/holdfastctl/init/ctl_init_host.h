@@ -10,7 +10,8 @@ void init_look_around(struct op *op, struct init_plan *plan);
 /* Gives rspamd's classifier the Redis that it needs to learn, unless rspamd has such settings. */
 MUST_CHECK struct error *init_prepare_rspamd(struct op *op, const struct init_plan *plan);
 
-/* The same for a restored server that teaches an rspamd on this machine. It prints its failure. */
+/* Does the same after a restore, if the server teaches an rspamd on this machine. A failure is only
+ * printed. */
 void init_restore_rspamd(struct op *op, const struct config *config, const char *config_path);
 
 void init_explain_certificate(struct op *op, const struct init_plan *plan);

@@ -21,12 +21,13 @@
 #define FILE_MAX MIB(1)
 #define TIMEOUT_NS (30 * NS_PER_S)
 #define POLL_NS (50 * NS_PER_MS)
-/* More than any probe needs to make its failure a finding. */
+/* The search index is probed this often, which is enough failures for any probe to raise its
+ * finding. */
 #define SEARCH_PROBES 5
 
 struct path_search {
 	const struct config *config;
-	const char *relative; /* the name of such a setting */
+	const char *relative; /* the name of a setting that has a relative path, or NULL */
 };
 
 static void find_relative_path(void *context, const struct setting *row)
@@ -52,7 +53,8 @@ static struct error *load(struct op *op, struct config *config, struct init_plan
 			       : NULL;
 }
 
-/* The text becomes a part of another document, so it loses the marks of its own. */
+/* Removes the byte order mark and YAML's document markers, because the text becomes part of another
+ * document. */
 static const char *without_marks(struct arena *arena, struct slice text)
 {
 	const struct slice byte_order_mark = SLICE("\xef\xbb\xbf");
@@ -84,7 +86,7 @@ struct error *init_read_stores(struct op *op, struct init_plan *plan)
 static struct error *check_settings(struct op *op, const struct init_plan *plan)
 {
 	const char *setting = NULL;
-	/* As the server's user, who must be able to read the passwords. */
+	/* The checks run as the server's user, who must be able to read the password files. */
 	TRY(privileges_lend(op, plan->user));
 	struct error *err = storage_check(op, &setting);
 	err = err ? err : event_bus_check(op, &setting);
@@ -100,7 +102,8 @@ static struct error *check_settings(struct op *op, const struct init_plan *plan)
 		plan->stores_path);
 }
 
-/* Another data centre may have a bucket of its own. */
+/* Fails if another node of this data centre uses a different content store. Other data centres may
+ * have their own buckets. */
 static struct error *compare_content(struct op *op, struct storage *storage)
 {
 	const char *own = storage_describe_content(&op->arena);
@@ -148,7 +151,7 @@ static struct error *try_bus(struct op *op, struct engine *engine)
 	struct bus_status status;
 	TRY(event_bus_open(op, engine, &bus));
 	bus_start(bus);
-	/* One host may be down while the next works, so only the deadline ends the wait. */
+	/* A failed connection does not end the wait, because the next host may work. */
 	for (const uint64_t until_ns = clock_monotonic_ns() + TIMEOUT_NS / 3;
 		bus->reaches_others && !bus_is_live(bus) && clock_monotonic_ns() < until_ns;)
 		clock_sleep_ns(POLL_NS);
@@ -180,7 +183,8 @@ static struct error *try_backup_bucket(struct op *op)
 	return err;
 }
 
-/* They are no reason to stop: a new keyspace, for one, has never been repaired. */
+/* Prints Cassandra's health findings. They do not stop init, because some are to be expected, such
+ * as that a new keyspace has never been repaired. */
 static void print_cassandra_findings(struct op *op, struct storage *storage)
 {
 	struct slice *findings = NULL;
@@ -200,7 +204,8 @@ static struct error *blame(
 
 static struct error *try_stores(struct op *op, struct storage *storage)
 {
-	/* Its probes may not run beside ours. */
+	/* The monitor is stopped, because its probes must not run at the same time as the ones
+	 * below. */
 	storage_monitor_stop(storage->monitor);
 	storage->monitor = NULL;
 	op->deadline_ns = clock_monotonic_ns() + TIMEOUT_NS;
@@ -227,7 +232,7 @@ struct error *init_open_stores(struct op *op, const struct init_plan *plan, stru
 		return op_wrap(op, err, "the section %s", storage_engine_name());
 	op->deadline_ns = 0;
 	err = offline_open_storage(op, offline, NULL);
-	/* The database has just answered, so a refusal is the object store's. */
+	/* The database has just answered, so a refusal must come from the object store. */
 	if (err && (err->kind == ERR_DENIED || err->kind == ERR_NOT_FOUND) &&
 		strcmp(config_value(offline->config, "content.store"), "s3") == 0)
 		err = blame(op, err, "the object store", "the section s3");

@@ -37,7 +37,8 @@ static void convert_mappings(struct draft *d, struct element *root)
 		draft_note(d, FINDING_LEFT, root, "mappings are always recursive here");
 }
 
-/* The other keys of jvm.properties mostly tune the JVM. Those of James itself are reported. */
+/* Converts the folder separator in jvm.properties. Of that file's other keys, only those that start
+ * with "james." are reported, because the rest mostly tune the JVM. */
 static void convert_separator(struct draft *d, struct element *jvm)
 {
 	const struct element *at = jvm ? jvm : &(struct element){"jvm.properties"};

@@ -13,7 +13,7 @@
 #include "programs/holdfastctl/james/convert.h"
 #include "programs/holdfastctl/james/properties.h"
 
-/* The stores and the JVM. These files are never opened. */
+/* James's files that configure its stores and the JVM. The conversion never opens them. */
 #define FOREIGN_FILES                                                                           \
 	"batchsizes blob blobstore cassandra elasticsearch opensearch search rabbitmq queue "   \
 	"redis "                                                                                \
@@ -161,7 +161,7 @@ static struct error *convert(struct draft *d, const char *conf, const char *fold
 		return op_fail(d->op, ERR_INVALID, "cannot create %s: %s", folder, strerror(errno));
 	struct error *err = fill(d, &trees, folder);
 	if (err)
-		rmdir(folder); /* only if nothing was written */
+		rmdir(folder); /* succeeds only if nothing was written */
 	return err;
 }
 

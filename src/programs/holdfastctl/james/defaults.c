@@ -1,4 +1,5 @@
-/* What James does without a mailet for it, where Holdfast would do otherwise. */
+/* Adds the rules, settings and findings for behaviour that James has without any mailet, and that
+ * Holdfast lacks by default. */
 
 #include "programs/holdfastctl/james/pipeline.h"
 

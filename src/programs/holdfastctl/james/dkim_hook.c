@@ -2,7 +2,8 @@
 
 #include "programs/holdfastctl/james/convert.h"
 
-/* NULL if the list is empty. */
+/* Turns a comma-separated list into quoted YAML items, each with `prefix`. Returns NULL if the list
+ * is empty. */
 static const char *quoted_list(struct draft *d, const char *prefix, const char *list)
 {
 	const char *out = NULL;

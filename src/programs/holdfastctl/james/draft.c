@@ -259,7 +259,8 @@ bool is_one_of(const char *word, const char *words)
 	return false;
 }
 
-/* Besides CIDR, James has 192.0.2.* and 192.0.2.0/255.255.255.0. */
+/* Converts James's notations 192.0.2.* and 192.0.2.0/255.255.255.0 to CIDR. Anything else is
+ * returned unchanged. */
 static const char *james_network(struct draft *d, const char *word)
 {
 	const char *slash = strchr(word, '/'), *star = strstr(word, ".*");

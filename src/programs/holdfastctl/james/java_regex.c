@@ -45,14 +45,16 @@ const char *java_regex(struct draft *d, const char *java, bool *ret_ignores_case
 	bool follows_repeat = false;
 	int depth = 0;
 	*ret_ignores_case = strncmp(java, "(?i)", 4) == 0;
-	/* Java folds only the case of ASCII. */
+	/* An expression that is not ASCII is refused, because Java ignores case only within
+	 * ASCII. */
 	if (!*java || !slice_is_ascii(slice_from_cstr(java)))
 		return NULL;
 	for (const char *c = java + (*ret_ignores_case ? 4 : 0); *c; c++) {
 		const bool was_repeat = follows_repeat;
 		follows_repeat = strchr("*+?}", *c);
 		depth += (*c == '(') - (*c == ')');
-		/* A reluctant repetition matches the same whole texts, and a possessive one not. */
+		/* The "?" of a reluctant repetition is dropped, because it does not change whether
+		 * a whole text matches. A possessive repetition does, and is refused. */
 		if (was_repeat && *c == '?')
 			continue;
 		if (depth < 0 || (was_repeat && strchr("*+{", *c)))

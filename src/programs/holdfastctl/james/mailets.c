@@ -7,7 +7,8 @@
 
 #include "format/james_names.h"
 
-/* These leave the mail on its way. The second kind may change its header. */
+/* Untranslated mailets that neither stop nor reroute a mail. Those in PASSING_WITH_CHANGES may
+ * change its header. */
 #define PASSING                                                                                    \
 	"JMAPFiltering ContactExtractor AmqpForwardAttribute ICalendarParser ICALToJsonAttribute " \
 	"MimeDecodingMailet ExtractMDNOriginalJMAPMessageId"
@@ -121,7 +122,7 @@ static struct effect forward(struct call *c)
 		.difference = "the whole mail is forwarded, where James 3.8.1 leaves its body out"};
 }
 
-/* Redirect and Resend, where they pass the mail on as it is. */
+/* Translates Redirect and Resend, but only if they pass the mail on unchanged. */
 static struct effect resend(struct call *c)
 {
 	const bool is_redirect = strcmp(c->class, "Redirect") == 0;
@@ -401,7 +402,8 @@ static struct effect set_attributes(struct call *c)
 static struct effect remove_attributes(struct call *c)
 {
 	const char *names = required(c, "name"), *actions = NULL;
-	/* James's own attributes record the login, among other things. */
+	/* James's own attributes cannot be removed here, because they record facts such as the
+	 * login. */
 	if (strstr(names, "org.apache.") || strpbrk(names, "*?\\") || strlen(names) > KIB(4))
 		return unknown("only the attributes of SetMailAttribute can be removed");
 	for (const char *name; (name = next_word(c->d, &names, ","));)
@@ -417,7 +419,8 @@ static struct effect log_message(struct call *c)
 		.difference = "the log has no content"};
 }
 
-/* The value of a tag in a signature's template, if it can be part of a path. */
+/* Returns the value of a tag in the DKIM signature's template, but only if the value is safe to use
+ * in a file path. */
 static const char *dkim_tag(struct call *c, const char *template, const char *tag)
 {
 	for (const char *pair; (pair = next_word(c->d, &template, ";"));) {
@@ -439,7 +442,8 @@ static struct effect dkim_sign(struct call *c)
 	take_all(c->at, "forceCRLF privateKeyFilepath privateKeyPassword");
 	name_list_add(c->d, &c->path->fields, "DKIM-Signature");
 	struct buf pem = buf_in(&c->d->op->arena);
-	/* The key is usually indented with the XML, which OpenSSL does not accept. */
+	/* Each line of the key is trimmed, because the key is usually indented in the XML, and
+	 * OpenSSL does not accept that. */
 	for (const char *line, *rest = key; (line = next_word(c->d, &rest, "\n"));)
 		buf_printf(&pem, "%s%s", line, *line ? "\n" : "");
 	if (!domain || !selector || !strstr(key, "PRIVATE KEY-----") || strstr(key, "ENCRYPTED") ||
@@ -492,7 +496,8 @@ const char *mailet_names(struct draft *d)
 	return names;
 }
 
-/* A parameter that is not understood may change what the mailet does. */
+/* Returns `effect`, or a problem if the mailet has a parameter that is unknown or unreadable,
+ * because that parameter may change what the mailet does. */
 static struct effect checked(struct call *c, struct effect effect, size_t unreadable)
 {
 	take_all(c->at, "@match @notmatch debug onMailetException onMatchException "

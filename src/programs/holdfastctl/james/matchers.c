@@ -36,7 +36,7 @@ static struct predicate unknown(const char *problem)
 	return (struct predicate){.may = ALL_CASES, .problem = problem};
 }
 
-/* Drops the text of a condition whose result the path has settled. */
+/* Replaces a condition with a constant if it has the same result for all cases on the path. */
 static struct predicate settle(const struct path *path, struct predicate c)
 {
 	if (!(path->cases & c.may))
@@ -183,8 +183,9 @@ static struct predicate client(struct match *m)
 	m->argument = list;
 	m->p->tests_clients = true;
 
-	/* Up to 3.6, James forwards a mail as a new one from loopback. A later James keeps the
-	 * client, so a pipeline that is written for it lets such mail pass by SentByMailet. */
+	/* Up to 3.6, James forwards a mail as a new one from loopback. Later versions keep the
+	 * client's address, so their pipelines recognise such mail with SentByMailet. A pipeline
+	 * without that matcher is taken to be for 3.6 or older. */
 	const struct predicate c =
 		m->path->is_own && !m->p->knows_own_mail
 			? constant(networks_contain(slice_from_cstr(list), "127.0.0.1"))
@@ -192,8 +193,8 @@ static struct predicate client(struct match *m)
 	return strstr(m->class, "Not") ? negate(m->d, c) : c;
 }
 
-/* A James without JMAP has no matcher for it. Such mail then counts as that of an SMTP login, with
- * the same rights and restrictions. */
+/* Builds a condition about SMTP clients. If the pipeline has no matcher for JMAP, mail from JMAP
+ * counts as that of an SMTP login, with the same rights and restrictions. */
 static struct predicate over_smtp(struct match *m, const char *condition, unsigned cases)
 {
 	const bool is_apart = m->p->knows_jmap;
@@ -255,7 +256,8 @@ static struct predicate lines(struct match *m)
 	return test(draft_text(m->d, "{lines_over: %u}", count));
 }
 
-/* The argument reverses whether a recipient without NOTIFY matches. */
+/* Translates the matchers for DSN requests. By default, a recipient without NOTIFY matches only
+ * DSNFailureRequested, and the matcher's argument reverses that. */
 static struct predicate dsn_request(struct match *m)
 {
 	const bool is_failure = strcmp(m->class, "DSNFailureRequested") == 0;
@@ -272,7 +274,8 @@ static struct predicate dsn_request(struct match *m)
 	return c;
 }
 
-/* `type` NULL: the field exists. */
+/* Builds a condition on a header field. If `type` is NULL, the condition is that the field
+ * exists. */
 static struct predicate field(
 	struct match *m, const char *name, const char *type, const char *value)
 {

@@ -12,7 +12,8 @@
 #define STEPS_MAX 50000
 #define JUMPS_MAX 32
 #define DEFER "{defer: \"451 4.3.5 The mail server is being configured\"}"
-/* For errors and unknown addresses, these do what is built in. */
+/* These mailets are not reported if no accepted mail reaches them. They then handle only errors and
+ * unknown addresses, which Holdfast does by itself. */
 #define ERROR_HANDLERS "ToProcessor Null Bounce DSNBounce ToRepository MetricsMailet"
 
 struct step {
@@ -47,13 +48,14 @@ static const char *both(struct pipeline *p, const char *a, const char *b)
 
 /* ---- Writing rules ---- */
 
-/* The parser of the rules knows their limits, such as the length of a header value. */
+/* Returns why the parser of the rules refuses this condition or these actions, or NULL. Only that
+ * parser knows all limits, such as the length of a header value. */
 static const char *refusal(struct pipeline *p, const char *condition, const char *actions)
 {
 	AUTO_OP(op, "check a rule");
 	const struct rule_environment environment = {true};
 	struct rule_set *set = NULL;
-	/* A rule's guards nest its condition two levels deeper. */
+	/* The condition is nested two levels deep, as it will be in a rule with guards. */
 	const char *text = arena_printf(&op.arena,
 		"- {name: n, stage: data, if: {all: [{all: [%s]}]}, then: [%s]}",
 		condition ? condition : "{tls: yes}", actions ? actions : "log");
@@ -65,7 +67,8 @@ static const char *refusal(struct pipeline *p, const char *condition, const char
 	return draft_text(p->d, "the rules refuse it (%s)", colon ? colon + 2 : err->message);
 }
 
-/* With a `lacking` part, the rule is written as a comment, for the operator to complete. */
+/* Writes one rule. With `is_lacking`, its matcher is not translated, so the rule is written as a
+ * comment for the operator to complete. */
 static void write_rule(struct pipeline *p, const struct step *s, const struct path *path,
 	const char *condition, const char *actions, bool is_lacking)
 {
@@ -86,7 +89,8 @@ static void write_rule(struct pipeline *p, const struct step *s, const struct pa
 		p->needed = p->rules.len;
 }
 
-/* Mail that may meet something untranslated is neither delivered nor dropped. */
+/* Writes a rule that defers the mail, and reports the problem. Mail that may reach something
+ * untranslated must be neither delivered nor dropped. */
 static void defer(struct pipeline *p, const struct step *s, const struct path *path,
 	const char *condition, const char *problem)
 {
@@ -108,7 +112,9 @@ static struct outlook foresee(struct pipeline *p, unsigned cases, const char *ad
 	return outlook;
 }
 
-/* James runs a forwarded copy from root, where it may be dropped. Ours passes no further rule. */
+/* Returns true if James would deliver a forwarded copy to each of the addresses. James runs such a
+ * copy through the pipeline again, where it may be dropped, but Holdfast applies no further rule to
+ * it. */
 static bool copies_arrive(struct pipeline *p, const char *addresses)
 {
 	for (const char *address; (address = next_word(p->d, &addresses, ","));)
@@ -154,7 +160,8 @@ static void deliver(struct pipeline *p, struct step *s, const struct path *path)
 	write_rule(p, s, path, text, s->effect.actions, s->condition.problem);
 }
 
-/* No mail comes back from a processor, so its rules go first, under the jump's condition. */
+/* Writes the target processor's rules in place, under the jump's condition. That is equivalent to
+ * the jump, because no mail returns from a processor. */
 static void jump(struct pipeline *p, const struct step *s, struct path path)
 {
 	struct element *target = find_processor(p, s->effect.target);
@@ -168,8 +175,8 @@ static void jump(struct pipeline *p, const struct step *s, struct path path)
 			       : "the processor is missing");
 		return;
 	}
-	/* The processor may change the tags that the condition reads, and a counter must be tested
-	 * once. */
+	/* The condition is evaluated once and kept in a tag, because the target may change the tags
+	 * that it reads, and a counter must count only once. */
 	if (s->condition.reads_tags || s->effect.counter || s->condition.problem) {
 		const char *tag = draft_text(p->d, "jump-%zu", p->rule_count + 1);
 		write_rule(p, s, &path, text, draft_text(p->d, "{tag: %s}", tag),
@@ -181,7 +188,8 @@ static void jump(struct pipeline *p, const struct step *s, struct path path)
 	walk(p, target, path);
 }
 
-/* James sends what a mapping leads outside from root again, with its client and attributes. */
+/* Translates RecipientRewriteTable. If a mapping leads to an outside address, James runs the mail
+ * from "root" again, with its client and attributes, so the walk is repeated for that case. */
 static void rewrite(struct pipeline *p, const struct step *s, struct path *path)
 {
 	if (path->is_rewritten)
@@ -207,7 +215,8 @@ static bool ends_mail(struct pipeline *p, const struct step *s, const char *matc
 	       strcmp(take(p->d, s->mailet, "passThrough", "false"), "false") == 0;
 }
 
-/* "RelayLimit=N" with Null or ToRepository for all mail is smtp.max_hops. */
+/* Translates "RelayLimit=N" into smtp.max_hops, if it applies Null or ToRepository to all mail.
+ * Returns false for any other step. */
 static bool is_hop_limit(struct pipeline *p, const struct step *s, const struct path *path)
 {
 	const char *match = james_class(take(p->d, s->mailet, "@match", ""));
@@ -225,7 +234,8 @@ static bool is_hop_limit(struct pipeline *p, const struct step *s, const struct 
 	return true;
 }
 
-/* Turns what would not do the same as in James into a problem. */
+/* Marks the step's condition or effect as a problem if its translation would not behave as in
+ * James. */
 static void review(struct pipeline *p, struct step *s, const struct path *path)
 {
 	struct predicate *condition = &s->condition;
@@ -271,7 +281,8 @@ static void note_step(struct pipeline *p, const struct step *s, const struct pat
 			"%s runs for all local mail here, whatever the matcher", s->class);
 }
 
-/* A forwarded mail does not get the changes of its first pass again. */
+/* Returns true if a forwarded mail has already had this change in its first pass through the
+ * pipeline, so that the rule must not be written again. */
 static bool is_repeated(struct pipeline *p, const struct step *s, struct path *path)
 {
 	const char *change = draft_text(p->d, "%lu %s %s", s->mailet->line,
@@ -382,7 +393,8 @@ static void note_unreached(struct pipeline *p)
 	}
 }
 
-/* Bounces, notices and Sieve's redirects pass only the stage send. */
+/* Sets outbound.hold if James may stop or reroute its own bounces, notices and Sieve redirects. In
+ * Holdfast, such mail passes only the rules of the stage `send`. */
 static void guard_own_mail(struct pipeline *p, const struct outlook *own)
 {
 	if (own->route && !own->may_stop)

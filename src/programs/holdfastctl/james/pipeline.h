@@ -7,7 +7,7 @@
 /* A set of cases. Each bit is one kind of recipient with one kind of client. */
 enum {
 	TO_LOCAL = 0x00f,
-	TO_OUTSIDE = 0x0e0, /* a stranger is refused at RCPT */
+	TO_OUTSIDE = 0x0e0, /* has no bit for an untrusted client, which is refused at RCPT */
 	TO_FORWARD = 0xf00, /* a local address that leads outside */
 	BY_NETWORK = 0x222,
 	BY_LOGIN = 0x444,
@@ -27,43 +27,48 @@ static inline void name_list_add(struct draft *d, const struct name_list **list,
 	*list = item;
 }
 
-/* What may happen to a mail that James itself makes. */
+/* The result of a trial walk: what may happen to a mail that James itself makes. */
 struct outlook {
 	const char *address; /* its recipient; NULL: any */
-	bool may_stop;       /* it may end otherwise than in a mailbox or on the default route */
-	const char *route;   /* where it goes unless a matcher picks it out; may be NULL */
+	bool may_stop;       /* it may end up elsewhere than in a mailbox or on the default route */
+	const char *route;   /* its route if no matcher selects it; may be NULL */
 };
 
 /* What is known of the mail at one point of the pipeline. */
 struct path {
-	unsigned cases;    /* that may come here */
+	unsigned cases;    /* the cases of mail that can reach this point */
 	const char *guard; /* the conditions of the jumps so far, separated by commas; or NULL */
 	bool is_own;       /* James has made this mail, and runs it from root */
-	bool is_rewritten; /* it has passed RecipientRewriteTable */
-	bool is_split;     /* it may no longer have the recipients that the client gave */
-	const struct name_list *fields;     /* that may have been changed; "*": any */
-	const struct name_list *attributes; /* that may have been set */
-	const struct name_list *changes;    /* that its first pass may have made */
-	const struct name_list *processors; /* that it has entered */
-	struct outlook *outlook; /* not NULL: a trial without a client, which writes no rules */
+	bool is_rewritten; /* the mail has passed RecipientRewriteTable */
+	bool is_split;     /* the mail's recipients may differ from those that the client gave */
+	const struct name_list *fields;     /* header fields that may have changed; "*": any */
+	const struct name_list *attributes; /* attributes that may have been set */
+	const struct name_list *changes;    /* changes that the first pass may have made */
+	const struct name_list *processors; /* processors that the mail has entered */
+	/* Set for a trial walk, which follows James's own mail and writes no rules. */
+	struct outlook *outlook;
 };
 
 struct predicate {
-	const char *text;    /* YAML; NULL: always, within `may` */
-	unsigned may, must;  /* the cases in which it can hold, and surely holds */
-	const char *problem; /* it is not translated; `text` holds at least whenever it does */
-	const char *caveat;  /* it is close, but must not decide where mail goes */
+	const char *text;   /* the condition as YAML; NULL: it holds in all cases of `may` */
+	unsigned may, must; /* the cases in which it can hold, and in which it always holds */
+	/* Why the matcher is not translated, or NULL. If it is set, `text` matches a superset of
+	 * the matcher's mail. */
+	const char *problem;
+	/* How the translation differs, or NULL. Such a condition may guard a change, but must not
+	 * decide where mail goes. */
+	const char *caveat;
 	bool reads_tags, splits;
 };
 
 struct effect {
 	enum {
-		EFFECT_UNKNOWN,  /* it may do anything to the mail */
+		EFFECT_UNKNOWN,  /* the mailet may do anything to the mail */
 		EFFECT_LEFT,     /* not translated, but the mail goes on */
 		EFFECT_BUILT_IN, /* no rule is needed */
-		EFFECT_EDIT,     /* the mail goes on, and to the same place */
-		EFFECT_MARK,     /* an attribute, which may decide later */
-		EFFECT_COPY,     /* the mail goes on, and elsewhere too */
+		EFFECT_EDIT,     /* changes the mail, but not where it goes */
+		EFFECT_MARK,     /* sets an attribute, which a later matcher may test */
+		EFFECT_COPY,     /* sends a copy elsewhere, and the mail goes on */
 		EFFECT_FINAL,
 		EFFECT_DELIVER,
 		EFFECT_RELAY,
@@ -81,29 +86,30 @@ struct pipeline {
 	struct draft *d;
 	struct element *processors;
 	const char *postmaster;
-	bool knows_jmap, knows_own_mail;   /* some matcher is SentByJmap, or SentByMailet */
-	bool knows_logins;                 /* some matcher is SMTPAuthSuccessful */
-	bool tests_senders, tests_clients; /* set by the matchers that have been translated */
+	bool knows_jmap, knows_own_mail; /* some matcher is SentByJmap, or SentByMailet */
+	bool knows_logins;               /* some matcher is SMTPAuthSuccessful */
+	/* A translated matcher tests the sender, or the client. */
+	bool tests_senders, tests_clients;
 
-	/* The rest belongs to pipeline.c. A route is its YAML after the name; the first is the
-	 * default. */
+	/* The remaining members belong to pipeline.c. Each of `routes` is the YAML of a route
+	 * without its name, and the first is the default route. */
 	const char **routes;
 	size_t route_count;
 	struct buf rules;
-	size_t needed; /* the length of `rules` without the last ones that only accept */
+	size_t needed; /* the length of `rules` without the trailing rules that only accept */
 	size_t rule_count, steps;
 	bool has_mappings; /* RecipientRewriteTable has been passed */
 };
 
-/* `at` is a mailet or a matcher, with the attribute match or notmatch. */
+/* Translates the attribute match or notmatch of `at`, which is a mailet or a matcher. */
 struct predicate translate_matcher(
 	struct pipeline *p, struct element *processor, struct element *at, const struct path *path);
-/* Adds the fields and attributes that the mailet sets to *path. */
+/* Translates a mailet, and adds the header fields and attributes that it sets to *path. */
 struct effect translate_mailet(struct pipeline *p, struct element *mailet, struct path *path);
 const char *matcher_names(struct draft *d);
 const char *mailet_names(struct draft *d);
 
-/* Call these after the walk. The rules go before those of the mailets. */
+/* Call these two after the walk. The result of leading_rules() goes before the mailets' rules. */
 const char *leading_rules(struct pipeline *p);
 void convert_defaults(struct pipeline *p);
 

@@ -13,7 +13,8 @@ struct element *properties_parse(struct arena *arena, const char *file, struct s
 		const char *value = key + key_len + strspn(key + key_len, " \t");
 		value += *value == '=' || *value == ':';
 
-		/* The last of equal keys counts, so each goes to the front. */
+		/* Each key is inserted at the front, so that the last of several equal keys is
+		 * found first. */
 		struct element *child = ARENA_NEW(arena, struct element);
 		*child = (struct element){file, arena_cstr(arena, slice_of(key, key_len)),
 			value + strspn(value, " \t"), number, .next = root->children};

@@ -7,7 +7,8 @@
 #include "net/networks.h"
 #include "programs/holdfastctl/james/convert.h"
 
-/* These tune the JVM, or Holdfast has limits of its own for them. */
+/* Listener options that are not converted, because they tune the JVM or Holdfast has its own
+ * limits. */
 #define TUNING                                                                                    \
 	"jmxName connectBacklog connectionTimeout highWriteBufferWaterMark "                      \
 	"lowWriteBufferWaterMark connectionBacklog ioWorkerCount bossWorkerCount "                \
@@ -38,7 +39,8 @@ static const char *shell_word(struct draft *d, const char *text)
 	return draft_text(d, "'%s'", arena_cstr(&d->op->arena, buf_as_slice(&out)));
 }
 
-/* keytool reads every type of keystore, also one whose cipher OpenSSL no longer has. */
+/* Adds findings that explain how to convert a Java keystore. The commands start with keytool, which
+ * reads every type of keystore, even one whose cipher OpenSSL has dropped. */
 static void explain_keystore(struct draft *d, struct element *tls)
 {
 	const char *path = path_of(d, take(d, tls, "keystore", NULL));
@@ -99,7 +101,8 @@ static bool verifies_identity(struct draft *d, struct element *server, const cha
 	return is_one_of(value, values);
 }
 
-/* What James's pipeline gets from strangers, unless the listener has a setting against it. */
+/* Reports the checks that this listener of James does not make on other servers' mail, but Holdfast
+ * does. */
 static void note_absent_checks(struct draft *d, struct element *server)
 {
 	bool checks_recipients = false;
@@ -129,7 +132,8 @@ static void note_absent_checks(struct draft *d, struct element *server)
 			"must be trusted or pass SPF or DKIM (mailauth.local_sender)");
 }
 
-/* One list serves all of smtp.listen, so it must not be wider than that of any listener. */
+/* Converts authorizedAddresses to outbound.networks, but only if all listeners have the same list,
+ * because that setting applies to all of smtp.listen. */
 static void convert_networks(struct draft *d, struct element *root)
 {
 	const char *common = NULL;
@@ -185,7 +189,8 @@ static bool is_socket_address(struct draft *d, const char *text)
 	       inet_pton(AF_INET, draft_text(d, SLICE_FMT, SLICE_ARG(parts.host)), &address) == 1;
 }
 
-/* Any listener of James may both receive mail and take logins. Here the port decides. */
+/* Returns the listen setting for an SMTP listener, chosen by its port and its TLS. In James one
+ * listener may both receive mail and take logins, but in Holdfast it does only one. */
 static const char *smtp_setting(
 	struct draft *d, struct element *server, const char *address, bool is_tls, bool has_login)
 {
@@ -223,7 +228,8 @@ static void convert_server(struct draft *d, struct element *server, const char *
 	const bool is_tls = take_flag(d, tls, "@socketTLS", false);
 	const bool has_tls = take_flag(d, tls, "@startTLS", false) || is_tls;
 	const char *addresses = take(d, server, "bind", "");
-	/* Without its restriction, the listener would admit more clients than James does. */
+	/* A listener whose restriction cannot be converted is left out, because it would admit more
+	 * clients than in James. */
 	const char *problem =
 		element_child(tls, "clientAuth") ? "see tls.client_ports for clientAuth"
 		: take_flag(d, server, "proxyRequired", false) ? "see net.proxies for proxyRequired"

@@ -2,7 +2,8 @@
 
 #include "programs/holdfastctl/james/convert.h"
 
-/* James's LDAP has users only. The preset's groups, contacts and aliases would route more mail. */
+/* Converts James's LDAP repository. It has only users, so the preset's filters for groups, contacts
+ * and aliases are turned off, or they would route more mail than James does. */
 static void convert_ldap(struct draft *d, struct element *at, bool has_domains)
 {
 	static const char *const absent[] = {
@@ -100,7 +101,7 @@ void convert_users(struct draft *d, struct element *repository, struct element *
 	struct element *at = element_child(repository, "repository");
 	at = at ? at : repository;
 	const bool is_ldap = element_child(at, "@ldapHost") || element_child(at, "@ldapHosts");
-	/* All three are taken, so that none is reported as unknown. */
+	/* All three spellings of the option are read, so that none is reported as unknown. */
 	bool has_domains = take_flag(d, at, "enableVirtualHosting", false);
 	has_domains |= take_flag(d, at, "supportsVirtualHosting", false);
 	has_domains |= take_flag(d, at, "@supportsVirtualHosting", false);

@@ -98,7 +98,8 @@ static int on_unknown_encoding(void *label, const char *name, XML_Encoding *enco
 	return XML_STATUS_ERROR;
 }
 
-/* `encoding` overrides the declared one. If Expat lacks that, it fails and names it in `label`. */
+/* Parses the bytes. `encoding`, unless NULL, overrides the encoding that the file declares. If
+ * Expat does not know the declared encoding, the call fails and puts its name into `label`. */
 static struct error *parse_as(struct op *op, const char *file, struct slice bytes,
 	const char *encoding, struct buf *label, struct element **ret_root)
 {

@@ -13,7 +13,7 @@ struct element {
 	const char *text; /* trimmed, unless xml:space preserves it */
 	unsigned long line;
 	struct element *children, *next;
-	/* For the reader of the tree: it has dealt with the element; mail comes there. */
+	/* The conversion sets these: it has handled the element, and mail can reach the element. */
 	bool is_used, is_reached;
 };
 

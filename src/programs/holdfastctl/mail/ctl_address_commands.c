@@ -5,7 +5,7 @@
 #include "programs/holdfastctl/ctl_run.h"
 #include "programs/holdfastctl/users/ctl_lifecycle_print.h"
 
-/* The alias is shown as it is now, because it may lead to nobody yet. */
+/* Sets the alias and then shows it, so that the operator sees if it leads to no recipient yet. */
 static int set_alias(struct ctl *ctl)
 {
 	AUTO_REPLY(reply);

@@ -63,8 +63,9 @@ static struct slice folder_of(const char *path)
 	return slice_of(path, (size_t)(strrchr(path, '/') - path));
 }
 
-/* A domain's only key is the one that is published, unlike a key that was generated here. Returns
- * what became of the key, or NULL after an error. */
+/* Imports one key file, and returns the key's state as text, or NULL after an error. With
+ * `is_only`, the key is activated without a DNS check, because a domain's only key must be the
+ * published one. */
 static const char *import_key_file(struct ctl *ctl, const char *path, bool is_only)
 {
 	struct op *op = &ctl->op;

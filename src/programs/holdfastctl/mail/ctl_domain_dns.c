@@ -17,7 +17,7 @@ static void print_finding(const json_t *record)
 		printf("    Expected: %s\n", json_member_text(record, "zone_line"));
 }
 
-/* For the result of a check that has no record to print. Accepts NULL. */
+/* Prints the result of a check that has no DNS record to show. `result` may be NULL. */
 static void print_result(const json_t *result, const char *purpose)
 {
 	if (result)

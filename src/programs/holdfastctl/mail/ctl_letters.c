@@ -14,7 +14,7 @@ static const struct ctl_column columns[] = {{"LETTER", "id", CTL_TEXT},
 static int list_letters(struct ctl *ctl)
 {
 	json_auto_t *answer = json_pack("{s:[]}", "dead_letters");
-	json_auto_t *totals = json_copy(answer); /* shares the list */
+	json_auto_t *totals = json_copy(answer); /* a shallow copy: it shares the list */
 	int code = ctl_add_up(ctl, NULL, totals);
 	/* Print nothing after an error, because a partial list would look complete. */
 	if (!code)

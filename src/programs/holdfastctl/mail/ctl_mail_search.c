@@ -44,7 +44,7 @@ static struct error *add_hits(struct op *op, json_t *page, void *result)
 	return NULL;
 }
 
-/* The search, with its hits as "messages". */
+/* Fetches the search, and adds all its hits as the field "messages". */
 static int get_result(struct ctl *ctl, const char *search, struct ctl_reply *ret_reply)
 {
 	int code = get(ctl, search, "", ret_reply);

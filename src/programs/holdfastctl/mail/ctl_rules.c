@@ -33,7 +33,8 @@ static void print_trial(json_t *answer)
 	ctl_print_table(json_object_get(answer, "outcomes"), outcome_columns);
 }
 
-/* A saved message usually has LF line ends, and one on the wire has CRLF. */
+/* Reads the sample message into the request's body. LF line ends, which a saved message usually
+ * has, become CRLF, as on the wire. */
 static bool read_sample(struct arena *arena, const char *path, json_t *body)
 {
 	FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
@@ -69,7 +70,8 @@ static int call_sender_list(struct ctl *ctl)
 {
 	enum { SERVER_ROUTE, DOMAIN_ROUTE, USER_ROUTE };
 	AUTO_REPLY(reply);
-	/* The routes have the owner before the sender. */
+	/* The sender is taken off the arguments and passed separately, because the routes have the
+	 * owner first. */
 	char **arguments = ctl->arguments;
 	const char *sender = ctl->command->list ? NULL : *ctl->arguments++;
 	const char *owner = *ctl->arguments;
@@ -81,7 +83,8 @@ static int call_sender_list(struct ctl *ctl)
 	return code;
 }
 
-/* The server searches the content unless it is told not to. */
+/* With --sender or --recipients, "content" is sent explicitly, because the server searches the
+ * content by default. */
 static int choose_targets(struct ctl *ctl)
 {
 	if (ctl_has(ctl, "--sender") || ctl_has(ctl, "--recipients"))

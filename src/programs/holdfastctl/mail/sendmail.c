@@ -27,7 +27,7 @@ struct call {
 	const char *config_path;
 	const char *sender, *full_name; /* NULL: not given */
 	bool reads_recipients, ignores_dots, speaks_smtp;
-	const char *domain; /* for names without one */
+	const char *domain; /* the domain for addresses that have none */
 	struct curl_slist *recipients;
 	char reply[256]; /* the server's last refusal */
 };
@@ -53,7 +53,8 @@ static int complain(int code, const char *text)
 
 /* ---- The message ---- */
 
-/* With CRLF line ends, and without the "From " line of an mbox. False: it cannot be read whole. */
+/* Reads the message with CRLF line ends, and without the "From " line of an mbox. Returns false if
+ * it cannot be read completely. */
 static bool read_message(const struct call *call, struct buf *message)
 {
 	char *text = NULL;
@@ -98,7 +99,8 @@ static const char *path_of(const struct call *call, const struct header_address 
 	return arena_cstr(out.arena, buf_as_slice(&out));
 }
 
-/* The server decides about its own name, which may be a mail domain too. */
+/* Returns true for no host, localhost, or this machine's short name. The full name is left to the
+ * server, because it may be a mail domain too. */
 static bool is_this_machine(struct slice host)
 {
 	char name[256] = "";
@@ -107,7 +109,8 @@ static bool is_this_machine(struct slice host)
 		       slice_equal_nocase(host, slice_of(name, strcspn(name, "."))));
 }
 
-/* Holdfast has no system users, so their mail goes to the postmaster. */
+/* Adds the addresses in `text` as recipients. Mail for this machine's system users goes to the
+ * postmaster, because Holdfast does not know those users. */
 static void add_recipients(struct call *call, struct slice text)
 {
 	struct address_list list;
@@ -127,7 +130,8 @@ static void put_author(struct buf *out, struct slice name, const char *address)
 	buf_printf(out, " <%s>\r\n", address);
 }
 
-/* cron writes "From: root (Cron Daemon)", which other servers refuse. */
+/* Copies the From field, and adds a domain if it has none. cron writes "From: root (Cron Daemon)",
+ * which other servers refuse. */
 static void put_from_field(const struct call *call, struct buf *out, struct header_field field)
 {
 	struct address_list list;
@@ -160,7 +164,8 @@ static bool is_resent(struct slice rest)
 	return false;
 }
 
-/* Text that is no header field begins the body. The server adds Date and Message-ID. */
+/* Returns the message with a From field and without Bcc. The body begins at the first line that is
+ * not a header field. The server adds Date and Message-ID. */
 static struct slice complete(struct call *call, struct slice rest)
 {
 	struct buf out = buf_in(&call->op->arena);
@@ -292,7 +297,8 @@ static int send_message(struct call *call, struct config *config, char **address
 
 /* ---- The command line ---- */
 
-/* Returns the letter of the -b option, or 0 for a mistake. Options without a case are ignored. */
+/* Returns the letter of the -b option, or 0 for an invalid option. Sendmail's other options are
+ * accepted, and ignored unless they are handled below. */
 static char read_options(struct call *call, int argc, char **argv)
 {
 	const char *program = program_of(argv[0]);

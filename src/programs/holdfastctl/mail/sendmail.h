@@ -13,7 +13,7 @@ bool sendmail_is_program(const char *path);
 /* Returns a code of <sysexits.h>. */
 int sendmail_main(int argc, char **argv);
 
-/* One a second: long enough for a restart of the server. */
+/* The attempts are a second apart, and together outlast a restart of the server. */
 #define SENDMAIL_CONNECT_ATTEMPTS 30
 
 /* sendmail -bs. Returns the exit status. */

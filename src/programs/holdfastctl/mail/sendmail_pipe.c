@@ -26,7 +26,8 @@ static int connect_to(unsigned port)
 	return -1;
 }
 
-/* Scripts end their lines with LF alone. False: the input or the connection has ended. */
+/* Passes input to the server, and turns the bare LF that scripts write into CRLF. Returns false if
+ * the input or the connection has ended. */
 static bool pass_input(int server, char *inout_last)
 {
 	char in[CHUNK], out[2 * CHUNK];
@@ -50,7 +51,7 @@ int sendmail_pipe(unsigned port)
 	struct pollfd ends[] = {{server, POLLIN}, {STDIN_FILENO, POLLIN}};
 	char reply[CHUNK], last = 0;
 	ssize_t count = -1;
-	/* The input waits for the greeting. */
+	/* Standard input is not polled until the server's greeting has arrived. */
 	while (poll(ends, count < 0 ? 1 : 2, -1) > 0) {
 		if (ends[0].revents) {
 			count = read(server, reply, sizeof(reply));

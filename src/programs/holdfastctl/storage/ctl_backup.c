@@ -168,7 +168,8 @@ static struct error *copy_checkpoint(struct op *op, const struct backup_call *ca
 	return err;
 }
 
-/* The backup is good even if the server's metric does not learn of it. */
+/* Tells the server of the finished backup, for its metric. A failure is only printed, because the
+ * backup itself is good. */
 static void report_saved(struct op *op, const struct backup_call *call, const char *id)
 {
 	json_t *json = NULL;
@@ -342,7 +343,9 @@ static int run(struct ctl *ctl)
 		return with_folder(&call, BACKUP_READS, verify);
 	if (strcmp(verb, "remove") == 0)
 		return with_folder(&call, BACKUP_WRITES, remove_one);
-	/* A bare word may be a mistyped verb. Scripts have always been able to name a folder so. */
+	/* A word that is neither a path nor an existing folder may be a mistyped verb. It is
+	 * refused only on a terminal, because scripts have always been able to name a new folder in
+	 * that way. */
 	if (!strchr(call.words[0], '/') && access(call.words[0], F_OK) != 0) {
 		help_suggest_verb("backup", call.words[0]);
 		if (ctl_is_interactive(ctl))

@@ -40,7 +40,7 @@ static const struct ctl_column columns[] = {{"RUN", "run", CTL_NUMBER},
 	{"ACCOUNTS", "accounts", CTL_NUMBER}, {"MESSAGES", "messages", CTL_NUMBER},
 	{"WRITTEN", "written_bytes", CTL_SIZE}, {"PROBLEMS", "problems", CTL_NUMBER}, {0}};
 
-/* Returns whether its manifest could be read. */
+/* Appends a run to the list. Returns false if its manifest cannot be read. */
 static bool list_run(
 	struct op *op, struct backup_store *store, const struct run_name *name, json_t *list)
 {

@@ -31,9 +31,10 @@
 #include "storage/engine/postgresql/postgresql.h"
 #include "storage/engine/sites.h"
 
-/* Settings are global, so these are kept when the new ones are loaded. */
+/* The source's settings. They are saved here because settings are global, and loading the target's
+ * overwrites them. */
 struct old_settings {
-	struct config *config; /* owns their texts; NULL for an import */
+	struct config *config; /* owns the strings below; NULL for an import */
 	const char *user;
 	struct rocksdb_limits limits;
 	struct postgresql_options postgresql;
@@ -43,18 +44,18 @@ struct old_settings {
 };
 
 struct command {
-	struct copy copy; /* first, because the procedure calls back with it */
+	struct copy copy; /* must be first: the callbacks cast it to this struct */
 	struct copy_host host;
 	struct ctl *ctl;
 	struct ctl_progress line;
-	int server_program; /* for a switch; otherwise -1 */
+	int server_program; /* a descriptor of holdfastd, for a switch; otherwise -1 */
 
 	struct old_settings old;
-	const char *directory;      /* the source's */
+	const char *directory;      /* the source's data directory */
 	struct data_directory data; /* locked while an embedded source is open */
 
 	const char *new_path, *new_directory;
-	bool is_in_place; /* `new_directory` is a folder within the source's, for the time being */
+	bool is_in_place; /* `new_directory` is a temporary folder within `directory` */
 	struct offline offline;
 };
 
@@ -286,7 +287,8 @@ static struct error *load_new_settings(struct op *op, struct command *command)
 
 /* ---- The commands ---- */
 
-/* It works as the server's user, so that whatever it can read, the server can. */
+/* Opens both stores and runs the copy. It does so as the server's user, which proves that the
+ * server can read the same files. */
 static struct error *open_and_run(struct op *op, struct command *command)
 {
 	struct copy *copy = &command->copy;
@@ -340,7 +342,8 @@ static struct error *run(struct op *op, struct command *command)
 		return copy->goal == COPY_CATCH_UP ? NULL
 						   : file_remove_tree(op, command->new_directory);
 
-	/* It has worked as the owner of the source, who may be another user. */
+	/* The new directory's files are given to its owner, because the copy has run as the owner
+	 * of the source, who may be another user. */
 	const uid_t owner = privileges_owner(command->new_directory);
 	return privileges_give_to(op, owner, command->new_directory);
 }

@@ -5,8 +5,8 @@
 
 #include "programs/holdfastctl/ctl_command.h"
 
-/* store copy and store switch */
+/* Runs the commands `store copy` and `store switch`. */
 int ctl_copy_store(struct ctl *ctl);
 
-/* schema import, which leaves its source as it is. */
+/* Runs the command `schema import`, which leaves its source unchanged. */
 MUST_CHECK struct error *ctl_import_store(struct ctl *ctl);

@@ -19,7 +19,8 @@
 #include "storage/engine/postgresql/postgresql.h"
 #include "storage/schema/admin.h"
 
-/* `usual_owner` is for a directory that is root's, and comes before the setting `user`. */
+/* Gives the directory's contents to its owner. If that is root, they go to `usual_owner` or, if
+ * that is 0, to the user of the setting `user`. */
 static struct error *give(struct op *op, const char *directory, uid_t usual_owner)
 {
 	const uid_t owner = privileges_owner(directory);
@@ -36,8 +37,9 @@ struct error *offline_hand_over(struct op *op, const char *directory, uid_t usua
 	return err;
 }
 
-/* Files that root made would keep the server from starting after an interruption. Root's access
- * stays, because a backup or a key may be readable by nobody else. */
+/* Switches from root to the server's user, because files owned by root would keep the server from
+ * starting after an interruption. The process keeps root's access to files, because only root may
+ * be able to read a backup or a key. */
 static struct error *act_as_server(struct op *op, struct offline *offline)
 {
 	if (geteuid() != 0)
@@ -119,7 +121,8 @@ struct error *offline_open_rows(
 	return storage_open_rows(op, &ret_offline->data, does_not_wait, &ret_offline->storage);
 }
 
-/* Deleting would leave tombstones, which hide the older rows that are to come. */
+/* The tables are truncated, because deletes would leave tombstones that hide the restored rows,
+ * whose versions are older. */
 struct error *offline_empty(struct op *op, struct storage *storage, uint32_t run_number)
 {
 	struct engine *engine = storage->engine;
@@ -133,7 +136,7 @@ struct error *offline_empty(struct op *op, struct storage *storage, uint32_t run
 	if (change_log_of(engine))
 		TRY(change_log_reset(op, change_log_of(engine), (struct uuid){0}));
 
-	/* The task table has the installation's id and the feature level. */
+	/* The task table is kept, because it has the installation's id and the feature level. */
 	size_t count, chosen = 0;
 	const struct table *const *all = table_all(&count);
 	const struct table *tables[UINT8_MAX];
@@ -174,7 +177,8 @@ struct error *offline_renew(struct op *op, struct offline *offline)
 	offline_wait_for_next_second();
 	TRY(clone_state_record_renewal(op, offline->storage.engine));
 
-	/* In a cluster, another node may start first. */
+	/* In a cluster, the need to hold the queue is recorded in the store instead of the data
+	 * directory, because another node may start first. */
 	const bool is_for_all = offline->storage.engine->is_shared;
 	if (is_for_all)
 		TRY(clone_state_change_recovery_steps(

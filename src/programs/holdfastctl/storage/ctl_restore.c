@@ -97,7 +97,8 @@ static struct error *pass_tick(struct op *op, void *context, uint64_t bytes)
 	return restoring->watch->tick(op, restoring->watch->context, bytes);
 }
 
-/* Runs while the format file still bars the directory, so there is no moment at which it serves. */
+/* Marks the directory as needing a renewal or a queue hold. This runs while the format file still
+ * keeps servers out, so no server can start on the directory without the mark. */
 static struct error *require_renewal(struct op *op, void *context)
 {
 	const struct restore_request *request = ((const struct restoring *)context)->request;
@@ -105,14 +106,16 @@ static struct error *require_renewal(struct op *op, void *context)
 					  : data_directory_begin_renewal(op, request->directory);
 }
 
-/* Restores from one folder take turns, so that no two of them renew in the same second. */
+/* Renews UIDVALIDITY under a lock on the backup folder, so that two restores from that folder
+ * cannot renew in the same second and get the same values. */
 static struct error *renew_in_turn(
 	struct op *op, const struct backup_folder *folder, struct offline *offline)
 {
 	int lock = open(folder->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (lock < 0)
 		return file_fail(op, "open", folder->path);
-	/* NFS cannot lock a directory. Restores that follow one another do not need the lock. */
+	/* A failed lock is only a warning, because NFS cannot lock a directory, and only concurrent
+	 * restores need the lock. */
 	if (flock(lock, LOCK_EX) != 0)
 		fprintf(stderr,
 			"holdfastctl: cannot lock %s (%m): do not run two restores at once\n",

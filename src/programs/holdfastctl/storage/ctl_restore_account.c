@@ -16,7 +16,9 @@
 
 enum { ROUTE_RESTORE, ROUTE_STAGING, ROUTE_DROP };
 
-/* The account that has the address now, which may have been renamed; else the one that had it. */
+/* Finds the account in the backup. It prefers the account that has the address on the running
+ * server, which may have had another address then. Otherwise it takes the account that had the
+ * address in the backup. */
 static struct error *find_account(
 	struct ctl *ctl, struct storage *storage, struct account_id *ret_account)
 {
@@ -89,7 +91,7 @@ static struct error *stage(struct ctl *ctl, const char *staging)
 	return err;
 }
 
-/* It can quote users' text. */
+/* Prints the text with its control characters escaped, because it can quote users' text. */
 static void print_remark(struct arena *arena, const char *text)
 {
 	struct buf escaped = buf_in(arena);

@@ -24,7 +24,8 @@
 #include "programs/runtime/storage_monitor.h"
 
 #define USER_PAGE 1000
-/* Each search reads whole catalogs. */
+/* Older runs are searched for at most this many missing accounts, because each search reads whole
+ * catalogs. */
 #define SEARCHED_ACCOUNTS_MAX 100
 
 struct job {
@@ -99,7 +100,8 @@ static void put_counts(const struct job *job, json_t *result)
 	put_count(result, "undecryptable", job->counts.undecryptable);
 }
 
-/* Returns what to do about damage. */
+/* Stores the verdict at the destination if the run is the newest. Returns the advice to print if
+ * the run is damaged. */
 static const char *leave_verdict(struct op *op, const struct job *job, bool is_damaged)
 {
 	static const char full[] =
@@ -162,7 +164,8 @@ static struct error *finish_account(
 	return NULL;
 }
 
-/* The run has copied the user before the removal, and the account after it. */
+/* Completes the removal of a user who was removed during the backup run. The run then has the
+ * user's record, but an account without INBOX. */
 static struct error *finish_removal(struct op *op, struct job *job, const struct user_info *user)
 {
 	struct accounts *accounts = job->storage->accounts;
@@ -182,7 +185,8 @@ static struct error *finish_removal(struct op *op, struct job *job, const struct
 	return user_delete(op, accounts, user->address, user->account);
 }
 
-/* The losses of an account that has an entry have been reported with it. */
+/* Reports which older run has the mail of a user whose account is missing from this run. If the run
+ * has an entry for the account, its losses have been reported already. */
 static struct error *name_older_run(struct op *op, struct job *job, const struct user_info *user)
 {
 	struct backup_entry entry;
@@ -207,7 +211,8 @@ static struct error *ensure_account(struct op *op, struct job *job, const struct
 	return mail_store_make_account(op, job->storage->mails, user->account, user->address);
 }
 
-/* A user without an account could neither log in nor get mail. */
+/* Gives each restored user who lacks an account an empty one, so that the user can log in and get
+ * mail. */
 static struct error *ensure_accounts(struct op *op, struct job *job)
 {
 	struct list_part part = {.limit = USER_PAGE, .has_more = !job->storage->maildrops};
@@ -215,7 +220,7 @@ static struct error *ensure_accounts(struct op *op, struct job *job)
 		AUTO_OP(page, "restore");
 		struct user_info *users;
 		size_t count;
-		part.has_more = false; /* an empty list leaves it as it is */
+		part.has_more = false; /* user_list() does not clear it for an empty list */
 		struct error *err = user_list(&page, job->storage->accounts, &part, &users, &count);
 		for (size_t i = 0; !err && i < count; i++)
 			err = ensure_account(&page, job, &users[i]);
@@ -237,7 +242,8 @@ static struct error *empty_store(struct op *op, void *context)
 	return offline_empty(op, job->storage, job->manifest.run.number);
 }
 
-/* After a loss the settings may be wrong, so the first start derives the record from the mail. */
+/* Records the content store and the keys that the restored store needs. If unreadable mail suggests
+ * wrong settings, the record is cleared instead, and the first start derives it from the mail. */
 static struct error *record_needs(struct op *op, struct job *job)
 {
 	storage_monitor_stop(job->storage->monitor);
@@ -264,8 +270,8 @@ static struct error *restore_into(struct op *op, struct job *job, struct offline
 	TRY(backup_restore_run(op, reading, &target, &job->counts));
 	RESTORE_WITH_RETRIES(reading, ensure_accounts(op, job));
 	RESTORE_WITH_RETRIES(reading, queue_adopt_restored(op, job->storage->engine, &job->queued));
-	/* Older runs may have what is lost, so a take-over must neither prune them nor build on
-	 * this one. */
+	/* After losses, the run is not recorded as this store's origin. Older runs may have the
+	 * lost mail, so a take-over must neither prune them nor build on this run. */
 	if (has_losses(job))
 		RESTORE_WITH_RETRIES(reading,
 			backup_record_restored(op, job->storage->engine, (struct uuid){0}));
@@ -322,7 +328,8 @@ struct error *ctl_restore_run(struct op *op, const struct run_request *request, 
 	put_count(result, "content_lost", job.checked.content_lost);
 	put_count(result, "rows_lost", job.checked.rows_lost);
 	put_count(result, "counts_wrong", job.checked.counts_wrong);
-	/* Nothing has changed since a final run. */
+	/* A run from `backup final` needs no review of access, because nothing can have been
+	 * revoked after it. */
 	if (!job.is_final)
 		json_object_set(result, REVIEW_FIELD, review);
 	if (job.counts.undecryptable)

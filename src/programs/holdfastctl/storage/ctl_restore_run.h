@@ -16,7 +16,8 @@ struct run_request {
 	bool keeps_uidvalidity;
 };
 
-/* Both add their counts to `result`, also before ERR_CORRUPT: something is damaged or missing. */
+/* These two functions add their counts to `result`, even if they fail with ERR_CORRUPT, which means
+ * that something is damaged or missing. */
 MUST_CHECK struct error *ctl_verify_run(
 	struct op *op, const struct run_request *request, json_t *result);
 MUST_CHECK struct error *ctl_restore_run(

@@ -48,7 +48,8 @@ struct error *ctl_stop_server(struct ctl *ctl, const char *directory)
 	struct op *op = &ctl->op;
 	AUTO_REPLY(reply);
 	fputs("Stopping the server.\n", stderr);
-	/* The server may end before it replies, so only its lock tells. */
+	/* A failed request is ignored, because the server may exit before it replies. The data
+	 * directory's lock shows whether it has stopped. */
 	struct error *err =
 		ctl_request(op, ctl->socket_path, "POST", "v1/store/stop", NULL, &reply);
 	if (!err && ctl_fault(&reply))
@@ -66,7 +67,8 @@ struct error *ctl_stop_server(struct ctl *ctl, const char *directory)
 
 /* ---- The final run ---- */
 
-/* This object exists only while the run's source is retired. */
+/* Returns the name of the object that marks a run as final. The object exists only while the run's
+ * source is retired. */
 static const char *final_name(struct op *op, uint32_t number, struct uuid id)
 {
 	return arena_printf(&op->arena, "%sfinal", run_prefix(&op->arena, number, id));
@@ -81,7 +83,8 @@ struct error *ctl_run_is_final(
 	return NULL;
 }
 
-/* An ordinary run shows that the backup works, and leaves little for the pause. */
+/* Makes an ordinary backup run, and then stops the server. That run shows that the backup works,
+ * and leaves little for the final run to copy during the downtime. */
 static struct error *back_up_and_stop(struct ctl *ctl, const char *directory)
 {
 	struct op *op = &ctl->op;
@@ -163,7 +166,8 @@ static struct error *retire(struct op *op, struct storage *storage, struct backu
 					      : NULL;
 }
 
-/* It works as the server's user, because the next server must be able to read the run. */
+/* Opens the store and retires it. It does so as the server's user, because the next server must be
+ * able to read the final run. */
 static struct error *open_and_retire(
 	struct ctl *ctl, const char *directory, struct store_state *ret_state)
 {

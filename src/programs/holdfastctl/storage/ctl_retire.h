@@ -1,6 +1,6 @@
 #pragma once
 
-/* Takes a store out of service, and back. */
+/* Takes a store out of service, and returns it to service. */
 
 #include "jobs/backup/runs.h"
 #include "programs/holdfastctl/ctl_command.h"

@@ -31,7 +31,7 @@ struct error *ctl_list_access(struct op *op, struct engine *engine, json_t *list
 		size_t count;
 		struct error *err = engine_partitions(
 			engine, op, kinds[i].table, SLICE_NONE, 1, &partitions, &count);
-		/* A damaged table may have rows. */
+		/* A damaged table is listed too, because it may have rows. */
 		if (err && err->kind != ERR_CORRUPT)
 			return err;
 		if (err || count)

@@ -1,6 +1,7 @@
 #pragma once
 
-/* A restore brings back the access that was revoked after the backup, and cannot know of that. */
+/* Lists the access that the operator should review after a restore, which brings back any access
+ * that was revoked after the backup. */
 
 #include <jansson.h>
 

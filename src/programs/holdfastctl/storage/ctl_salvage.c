@@ -26,8 +26,9 @@ static struct error *save_logs(struct op *op, const struct offline *offline,
 	return file_sync_all(op, offline->data.path);
 }
 
-/* Later writes depend on the damaged one, so they go too. The damaged file is cut last: an
- * interruption must not leave later writes after a gap that no check would find. */
+/* Cuts the write-ahead log at the damaged write, and removes the later files, whose writes depend
+ * on it. The damaged file is cut last, so that an interruption cannot leave later writes after a
+ * gap that no check would find. */
 static struct error *cut_logs(
 	struct op *op, const char *rows, const struct rocksdb_wal_report *report)
 {
@@ -44,7 +45,8 @@ static struct error *cut_logs(
 static struct error *renew(struct op *op, struct offline *offline, json_t *result)
 {
 	const char *rows = data_directory_file(&op->arena, &offline->data, DATA_ROWS);
-	/* Without the settings of a Cassandra node this would create an empty store and succeed. */
+	/* The embedded store must exist. Otherwise, on a Cassandra node whose settings were not
+	 * given, the command would create an empty store and succeed. */
 	if (is_embedded() && access(rows, F_OK) != 0)
 		return op_fail(op, ERR_NOT_FOUND,
 			"cannot read %s (%m): name the server's settings with --config", rows);

@@ -130,7 +130,7 @@ static struct error *keep_no_memory(struct op *op, void *context, struct postgre
 	return NULL;
 }
 
-/* The engine's next request fails, and ends the command. */
+/* A command needs no restart: the engine's next request fails, which ends the command. */
 static void do_not_restart(void *context, const char *reason)
 {
 }

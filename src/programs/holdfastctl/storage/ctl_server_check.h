@@ -4,8 +4,9 @@
 
 #include "base/op.h"
 
-/* Opens the program beside holdfastctl, in the sbin folder next to its own, or in PATH. Call it
- * before giving up root, because the server's user may be unable to reach it. */
+/* Opens holdfastd, which it looks for beside holdfastctl, in the neighbouring sbin folder, and in
+ * PATH. Call it before giving up root, because the server's user may be unable to reach the
+ * file. */
 MUST_CHECK struct error *server_program_open(struct op *op, int *ret_program);
 
 /* Runs `holdfastd --check` with no more than the effective user's rights. It prints its complaints

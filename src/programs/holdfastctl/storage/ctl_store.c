@@ -32,7 +32,8 @@ static struct error *give_up_needs(struct ctl *ctl, struct storage *storage)
 				lost, json_stringn(recorded.items[i].ptr, recorded.items[i].len));
 	json_auto_t *result = json_pack("{s:o}", "given_up", lost);
 
-	/* Accepting the loss of a key or bucket does not accept the loss of content files. */
+	/* Missing content files are given up only if no key or bucket was, because accepting one
+	 * loss does not accept the other. */
 	if (storage->content.folder && !json_array_size(lost)) {
 		TRY(blob_file_accept_loss(op, storage->content.folder));
 		json_object_set_new(
@@ -89,8 +90,8 @@ static int encrypt_store(struct ctl *ctl)
 
 /* ---- Repairing the rows that a start requires ---- */
 
-/* A store that has never been moved has no such row, so a damaged one counts as retired.
- */
+/* Replaces a damaged record of the store's state with STORE_RETIRED. Only a store that has been
+ * part of a move has that row, so it may have a successor. */
 static struct error *repair_state(struct op *op, struct engine *engine, bool *ret_was_damaged)
 {
 	struct error *err = store_state_get(op, engine, &(struct store_state){0});

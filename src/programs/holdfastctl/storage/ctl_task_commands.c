@@ -4,7 +4,8 @@
 
 #include "programs/holdfastctl/ctl_run.h"
 
-/* Except in `task submit`, the command is named like the kind of its task. */
+/* Sets the task's kind in the request, unless `task submit` has given one. The kind is normally the
+ * command's name. */
 static int name_task(struct ctl *ctl)
 {
 	bool accepts_loss = ctl_has(ctl, "--accept-loss");
@@ -42,7 +43,8 @@ static const char *find_not_renewed(const json_t *account)
 		       : NULL;
 }
 
-/* The accounts of another data centre are renewed by the same command there. */
+/* Returns a problem if the page has a damaged account. Accounts of another data centre are no
+ * problem, because the same command renews them there. */
 static const char *find_damaged(const json_t *page)
 {
 	const json_t *accounts = json_object_get(page, "accounts");

@@ -33,8 +33,8 @@ struct export_call {
 	const char *folder;  /* the mailbox that is being written */
 	FILE *mbox;          /* NULL: the target is a Maildir */
 	struct maildir_writer maildir;
-	bool writes_flags;         /* in an mbox */
-	struct buf keywords;       /* heap: all that the mailbox uses, for X-IMAPbase */
+	bool writes_flags;         /* an mbox gets header fields with the flags */
+	struct buf keywords;       /* the mailbox's keywords, for X-IMAPbase; on the heap */
 	const char *manifest_path; /* NULL: no manifest is written */
 	FILE *manifest;            /* in the form of holdfastctl/transfer/import_manifest.h */
 	bool must_stop;            /* the server or the manifest failed, not just one folder */
@@ -46,7 +46,7 @@ struct exported {
 	uint32_t uidvalidity, uid;
 	uint64_t received_us, size;
 	struct slice flags;
-	struct slice content; /* without a pointer: not fetched yet */
+	struct slice content; /* its ptr is NULL until it is fetched */
 };
 
 typedef struct error *(*page_visitor)(
@@ -242,7 +242,8 @@ static bool is_exported(
 	return !call->mbox && maildir_writer_has(&call->maildir, name_of(&op->arena, message));
 }
 
-/* A batch is a run of messages that the target lacks, so that its range of UIDs has no others. */
+/* Exports the messages in batches. A batch ends at any message that is already exported, because a
+ * batch is fetched as one range of UIDs. */
 static struct error *export_page(
 	struct op *op, struct export_call *call, struct exported *messages, size_t count)
 {

@@ -39,7 +39,8 @@ static bool set_password(json_t *body)
 	return true;
 }
 
-/* A token is longer than a password may be. */
+/* Reads an access token from standard input into the body. ctl_read_password() cannot be used,
+ * because a token may exceed its limit. */
 static bool set_token(json_t *body)
 {
 	AUTO_OP(op, "token");
@@ -54,7 +55,7 @@ static bool set_token(json_t *body)
 	return text && json_object_set_new(body, "access_token", text) == 0;
 }
 
-/* A service account's key is a whole file. */
+/* Reads a service account's key file from standard input into the body. */
 static bool set_key(json_t *body)
 {
 	AUTO_OP(op, "key");

@@ -40,9 +40,9 @@ struct import {
 	uint64_t messages;
 	struct ctl_progress progress;
 	uint32_t kept_uidvalidity; /* of the current folder; 0: it does not keep its UIDs */
-	json_t *uidls;             /* of INBOX, still to be sent */
+	json_t *uidls;             /* the POP3 UIDLs of INBOX that are still to be sent */
 
-	uint64_t batch_bytes; /* the limit on the content that waits */
+	uint64_t batch_bytes; /* the limit on the bytes of the waiting messages */
 	struct arena arena;   /* holds the messages that wait */
 	struct waiting waiting[AHEAD_BATCH];
 	size_t waiting_count, waiting_bytes;
@@ -120,8 +120,8 @@ static struct response response_of(const json_t *json)
 		.is_repeated = json_is_true(json_object_get(json, "repeated"))};
 }
 
-/* Releases the body. A failure that says nothing about the message is an error. The caller releases
- * the reply, also after an error. */
+/* Sends a POST, and releases `body`. Only a response that concerns the whole import, such as 503 or
+ * 403, is returned as an error. The caller releases the reply, also after an error. */
 static struct error *send_post(struct op *op, const struct import *import, const char *resource,
 	json_t *body, struct ctl_reply *ret_reply)
 {
@@ -204,7 +204,8 @@ static struct error *send_uidls(struct op *op, struct import *import)
 	return NULL;
 }
 
-/* Also for a message that an interrupted run has imported. */
+/* Queues the POP3 UIDL of a message in INBOX to be sent. This is also done for a message that an
+ * interrupted run has imported. */
 static struct error *note_uidl(
 	struct op *op, struct import *import, const struct file_message *message)
 {
@@ -235,7 +236,8 @@ static struct error *keep_uids(struct op *op, void *context, const char *folder,
 	import->kept_uidvalidity = 0;
 	TRY(send_uidls(op, import));
 	TRY(create_folder(op, import, folder, &fault));
-	/* Each message reports that fault. */
+	/* A folder that cannot be created is not reported here, because each of its messages will
+	 * report that. */
 	if (fault || !is_wanted)
 		return NULL;
 	TRY(post(op, import, "imports/uids",
@@ -301,7 +303,7 @@ static struct error *add_alone(struct op *op, struct import *import,
 	struct response response;
 	TRY(post(op, import, "messages", message_body(op, import, message, entry), &response));
 	const char *fault = response.fault;
-	/* Too many keywords must not cost the message. */
+	/* A refused message is sent again without its keywords, in case it has too many. */
 	if (fault && keywords.len) {
 		entry->flags = flag_list_without(&op->arena, entry->flags, keywords);
 		TRY(post(op, import, "messages", message_body(op, import, message, entry),
@@ -369,9 +371,9 @@ static void delay_signal(int number)
 	delayed_signal = number;
 }
 
-/* A signal ends the command only once the manifest has the batch. Otherwise the next run would take
- * those of its messages that have moved at the source for new ones. A second signal ends the
- * command at once, in case the server hangs. */
+/* Sends the batch, and records it in the manifest. A signal ends the command only after that, or
+ * else the next run would import the batch's messages again if they have moved at the source. A
+ * second signal ends the command at once, in case the server hangs. */
 static struct error *add_waiting(struct op *op, struct import *import)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
@@ -401,7 +403,7 @@ static bool is_waiting(const struct import *import, struct manifest_key key)
 	return false;
 }
 
-/* Makes the message wait, unless it is too large for a batch. */
+/* Adds the message to the batch, or sends it alone if it is too large for a batch. */
 static struct error *add(struct op *op, struct import *import, const struct file_message *message,
 	struct manifest_entry *entry)
 {
@@ -436,7 +438,8 @@ static struct error *change(struct op *op, struct import *import,
 	struct response response = {.uidvalidity = earlier->uidvalidity, .uid = earlier->uid};
 	bool moves = strcmp(earlier->key.folder, entry->key.folder) != 0;
 	bool updates = !flag_list_equal(earlier->flags, entry->flags);
-	/* The destination's UIDs follow the order of the source. */
+	/* The waiting messages are sent before a move, so that the destination's UIDs follow the
+	 * order of the source. */
 	if (moves)
 		TRY(add_waiting(op, import));
 	if (moves || updates)
@@ -485,12 +488,13 @@ static struct error *ignore_folder(struct op *op, void *context, const char *fol
 	return NULL;
 }
 
-/* The second pass reports the same problems. */
+/* Problems are ignored in the first pass over the source, because the second pass reports them. */
 static void ignore_report(void *context, const char *what, const char *text)
 {
 }
 
-/* Only a complete pass over the source can distinguish a move from a copy. */
+/* Reads the whole source to find the manifest's entries that are no longer there. Only such a
+ * complete pass can distinguish a move from a copy. */
 static struct error *find_vanished(
 	struct op *op, struct import *import, const struct file_source *source)
 {
@@ -508,7 +512,8 @@ static struct error *find_vanished(
 	return NULL;
 }
 
-/* Prefers an entry in the same folder: a flag change in an mbox alters the message's bytes. */
+/* Takes a vanished entry with this identity. It prefers one in the same folder, because a flag
+ * change in an mbox alters the message's bytes, and so makes its old entry vanish. */
 static struct manifest_entry *take_vanished(
 	struct import *import, const char *identity, const char *folder)
 {
@@ -545,7 +550,8 @@ static struct error *import_content(
 	struct op *op, struct import *import, const struct file_message *message)
 {
 	struct manifest_key key = import_key(&op->arena, message);
-	/* A Maildir can have a file in both new and cur, and the second must find the first. */
+	/* If the batch has the same message, it is sent first, so that the manifest lists that
+	 * message. A Maildir can have one file in both new and cur. */
 	if (is_waiting(import, key))
 		TRY(add_waiting(op, import));
 	const struct manifest_entry *earlier = import_entry(op, &import->manifest, key);
@@ -568,12 +574,13 @@ static struct error *import_content(
 		.size = message->content.len,
 		.received_us = message->received_us,
 		.origin = import->origin};
-	/* A move would give the message the next UID instead of its own. */
+	/* In a folder that keeps the source's UIDs, the message is added instead of moved, because
+	 * a move would give it the next free UID. */
 	if (!earlier && import->kept_uidvalidity && message->uid)
 		return add_in_place_of(op, import, message, &entry);
 	if (!earlier)
 		earlier = take_vanished(import, entry.identity, message->folder);
-	/* Lines without an origin have no identity either. */
+	/* Manifest lines without an origin have no identity, so they are found by their SHA-256. */
 	if (!earlier)
 		earlier = take_vanished(import, entry.sha256, message->folder);
 	return earlier ? change(op, import, message, &entry, earlier)
@@ -613,7 +620,8 @@ static struct error *import_all(
 	struct error *err = file_source_read(op, source, &visitor);
 	struct error *unsent = add_waiting(op, import);
 	err = err ? err : unsent;
-	/* A mistyped path is not a source that verification should look for. */
+	/* The source is not left marked as incomplete if its path was mistyped, because
+	 * verification would then look for it. */
 	bool is_no_source = err && (err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND);
 	if (err ? is_no_source && !was_incomplete : !import->counts->failed)
 		TRY(import_manifest_set_incomplete(op, &import->manifest, import->origin, false));

@@ -13,7 +13,8 @@
 #include "base/file.h"
 #include "jobs/migrate/flag_list.h"
 
-/* A power failure can lose this many lines. The server remembers those messages for a week. */
+/* A power failure can lose this many lines. That causes no duplicates, because the server keeps the
+ * messages' idempotency keys for a week. */
 #define SYNC_EVERY 256
 
 static const char *const format_names[] = {[MBOX_AUTO] = "auto",
@@ -264,7 +265,7 @@ bool import_manifest_write_line(FILE *file, json_t *line)
 	return is_written;
 }
 
-/* Releases the line. */
+/* Appends the line to the manifest, and releases it. */
 static struct error *append(struct op *op, struct import_manifest *manifest, json_t *line)
 {
 	learn_line(op, manifest, line);

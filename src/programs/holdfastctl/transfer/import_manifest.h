@@ -35,16 +35,16 @@ struct manifest_key {
 
 struct manifest_entry {
 	struct manifest_key key;
-	const char *sha256; /* of the stored message */
+	const char *sha256; /* the SHA-256 of the message as stored */
 	const char *identity;
-	struct slice flags; /* migrate/flag_list.h */
+	struct slice flags; /* a list as in migrate/flag_list.h */
 	uint64_t size, received_us;
 	uint32_t uidvalidity, uid;
 	struct manifest_origin *origin; /* NULL: not recorded */
 	bool is_replaced;
 	unsigned departures;         /* how often a message has moved away from this key */
-	bool is_at_source;           /* for the caller */
-	struct manifest_entry *twin; /* for the caller */
+	bool is_at_source;           /* for import.c: the source still has the message */
+	struct manifest_entry *twin; /* for import.c: the next with the same identity */
 	struct manifest_entry *next; /* in the order of the file */
 };
 
@@ -52,7 +52,7 @@ struct import_manifest {
 	const char *path;
 	const char *address;
 	FILE *file;
-	unsigned unsynced; /* lines */
+	unsigned unsynced; /* the lines written since the last sync */
 	struct arena arena;
 	struct hash_map by_key;
 	struct manifest_entry *first, *last;
@@ -65,7 +65,7 @@ struct import_manifest {
 MUST_CHECK struct error *import_manifest_open(struct op *op, struct import_manifest *manifest,
 	const char *path, const char *address, bool for_writing);
 
-/* Makes new lines durable. */
+/* Closes the manifest, and makes its new lines durable. */
 MUST_CHECK struct error *import_manifest_close(struct op *op, struct import_manifest *manifest);
 
 /* Returns the latest entry with this key, which may have been replaced, or NULL. */

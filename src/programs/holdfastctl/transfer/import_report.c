@@ -10,7 +10,7 @@
 
 struct reporting {
 	struct ctl *ctl;
-	json_t *users; /* with --json; else NULL, and each is printed at once */
+	json_t *users; /* collects the users for --json; NULL: each is printed at once */
 	json_t *findings;
 	size_t user_count;
 	bool is_incomplete;
@@ -25,7 +25,8 @@ static void append_time(struct buf *line, json_int_t us)
 		buf_append(line, slice_from_cstr(text));
 }
 
-/* Folder names and reasons are other people's text. */
+/* Prints the line with its control characters escaped, because folder names and reasons are
+ * untrusted text. */
 static void print_line(struct arena *arena, const struct buf *line)
 {
 	struct buf escaped = buf_in(arena);

@@ -1,7 +1,7 @@
 #pragma once
 
-/* holdfastctl import report: what the import of a domain has brought for each user, and what not.
- */
+/* holdfastctl import report: shows what the import of a domain has and has not copied for each
+ * user. */
 
 #include "programs/holdfastctl/ctl_run.h"
 

@@ -52,7 +52,8 @@ static const char *difference(
 	const char *sha256 = json_string_value(json_object_get(reply->json, "sha256"));
 	if (ctl_fault(reply))
 		return ctl_fault(reply);
-	/* A renewal of UIDVALIDITY keeps UIDs, so only the content identifies the message. */
+	/* Another UIDVALIDITY is accepted if the content matches, because a renewal of UIDVALIDITY
+	 * keeps the UIDs. */
 	if (!sha256 || strcmp(sha256, entry->sha256) != 0)
 		return entry->uidvalidity == number_field(reply->json, "uidvalidity")
 			       ? "the content differs"
@@ -108,7 +109,8 @@ static struct error *verify_empty_folder(struct op *op, void *context, const cha
 	return NULL;
 }
 
-/* A source that was imported completely may have been removed since. */
+/* Compares a source with the manifest. With `may_be_gone`, a missing source is no difference,
+ * because it may have been removed after a complete import. */
 static struct error *verify_source(struct op *op, struct verifying *verifying,
 	const struct file_source *source, bool may_be_gone)
 {

@@ -21,7 +21,7 @@ static int add_password(struct ctl *ctl)
 	return EXIT_SUCCESS;
 }
 
-/* Without the field, a token never expires. */
+/* Removes "days" from the request if it is 0, because a token without that field never expires. */
 static int omit_zero_days(struct ctl *ctl)
 {
 	if (!ctl_number_of(ctl->body, "days"))

@@ -1,5 +1,5 @@
-/* holdfastctl user import-james: reads a site from James's WebAdmin API, and repeats it to ours,
- * which has the same routes. James is only read. */
+/* holdfastctl user import-james: reads a server's configuration from James's WebAdmin API, and
+ * writes it to our API, which has the same routes. It changes nothing in James. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,8 +20,8 @@ struct copy {
 	struct http_client *james;
 	const char *url;
 	const char *authorization; /* NULL: none */
-	const char *domain;        /* of names without one; may be NULL */
-	json_t *users;             /* those that exist here, by address: the name in James */
+	const char *domain;        /* the domain for names that have none; may be NULL */
+	json_t *users;             /* address of a user who exists here -> name in James */
 	json_t *left;
 	json_int_t counts[KIND_COUNT];
 };
@@ -44,7 +44,8 @@ static const char *qualify(struct copy *copy, const char *name)
 	return !copy->domain || strchr(name, '@') ? name : TEXT(copy, "%s@%s", name, copy->domain);
 }
 
-/* A route that James has only with some modules gives NULL if `is_optional`. */
+/* Fetches JSON from James. With `is_optional`, a 404 gives NULL, because James has some routes only
+ * with certain modules. */
 static struct error *get(
 	struct copy *copy, const char *path, json_type type, bool is_optional, json_t **ret_json)
 {
@@ -69,7 +70,8 @@ static struct error *get(
 	return NULL;
 }
 
-/* What our server refuses is left, and stops nothing else. */
+/* Sends a change to our server. A refused change is reported as left out, and the copy
+ * continues. */
 static struct error *put(struct copy *copy, enum kind kind, const char *what, const char *method,
 	const char *path, json_t *body)
 {
@@ -112,7 +114,8 @@ static struct error *copy_domain(struct copy *copy, const char *domain)
 	return NULL;
 }
 
-/* James always has the domain localhost. */
+/* Copies the domains and the server's quota. The domain localhost, which James always has, is
+ * skipped. */
 static struct error *copy_domains(struct copy *copy)
 {
 	json_auto_t *domains = NULL;
@@ -200,7 +203,8 @@ static struct error *copy_users(struct copy *copy)
 
 /* ---- Mappings ---- */
 
-/* A source without "@" is a whole domain. Whatever maps a user away is a forward here. */
+/* Copies one mapping. A source without "@" is a whole domain. A mapping whose source is a user
+ * becomes a forward. */
 static struct error *copy_mapping(struct copy *copy, const char *source, const json_t *mapping)
 {
 	const char *type = json_member_text(mapping, "type"),

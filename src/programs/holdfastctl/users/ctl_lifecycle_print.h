@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-/* The steps of a procedure, and whether they were taken. */
+/* Prints the steps of a procedure, and whether they were taken. */
 void ctl_print_steps(json_t *answer);
-/* What a domain that has left a tenant was linked with. */
+/* Prints the commands that recreate the links which a domain has lost by leaving its tenant. */
 void ctl_print_ended_links(json_t *answer);

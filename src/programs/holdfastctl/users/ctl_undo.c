@@ -111,7 +111,8 @@ static void print_preview(const json_t *preview)
 	print_rest(preview, "lost", "These cannot be taken back:");
 }
 
-/* The code that the undo is to be started with, or NULL. */
+/* Returns the code with which the undo gives revoked access again, if the operator has confirmed
+ * that by --grant or at a prompt. Otherwise it returns NULL. */
 static const char *confirm_grants(const struct ctl *ctl, const json_t *preview)
 {
 	const char *code = json_string_value(json_object_get(preview, "grant_code"));

@@ -56,14 +56,16 @@ int ctl_import_sheet(struct ctl *ctl, struct slice text, const char *format)
 	json_decref(ctl->body);
 	ctl->body = json_pack("{s:o, s:b, s:b}", "file", base64_json(ctl, text), "dry_run",
 		is_dry_run, "create_domains", ctl_has(ctl, "--domains"));
-	/* A server that has not been upgraded yet does not know the field. */
+	/* "format" is not sent for CSV, the default, because an older server does not know that
+	 * field. */
 	if (!is_csv)
 		json_object_set_new(ctl->body, "format", json_string(format));
 	if (ctl_has(ctl, "--invite"))
 		json_object_set_new(ctl->body, "invite", json_true());
 	json_auto_t *report = json_pack("{s:[], s:[]}", "rows", "warnings");
 	int code = ctl_add_up(ctl, NULL, report);
-	/* After an error too, the earlier rows have been imported. */
+	/* The report is printed after an error too, because the rows before the error have been
+	 * imported. */
 	if (!json_array_size(json_object_get(report, "rows")))
 		return code;
 	if (ctl->wants_json)

@@ -175,7 +175,8 @@ static struct error *add_to_batch(struct op *op, struct user_import *import, str
 		warn(import, address,
 			arena_printf(&op->arena, "is imported without " SLICE_FMT,
 				SLICE_ARG(line->dropped)));
-	/* The user's mail must arrive all the same. */
+	/* A user with an unusable hash is still added, without a password, so that the user's mail
+	 * arrives. */
 	if (err)
 		warn(import, address,
 			arena_printf(&op->arena, "cannot log in until you set a password: %s",
@@ -234,7 +235,8 @@ static struct error *import_line(struct op *op, struct user_import *import, stru
 		report_failure(import, import->line, "the user has no domain; use --domain");
 		return NULL;
 	}
-	/* In /etc/shadow, these are the system's own accounts. */
+	/* A locked entry that has never had a password is skipped. In /etc/shadow, such entries are
+	 * the system's own accounts. */
 	if (!is_whole && line.is_disabled && line.hash.len <= 1) {
 		report_failure(
 			import, import->line, "the account is locked and has never had a password");
@@ -317,8 +319,9 @@ static struct error *print_page(struct op *op, json_t *page, void *context)
 
 /* ---- Commands ---- */
 
-/* A file that is named like a spreadsheet gets that reader's errors, unless it has the colons of a
- * passwd-file. */
+/* Returns true if the file is to be read as CSV. A file named *.csv counts even if its content is
+ * not recognised, so that it gets the CSV reader's errors, unless its first line has the colons of
+ * a passwd-file. */
 static bool is_sheet(struct op *op, const char *path, struct slice text)
 {
 	struct slice extension = slice_from_cstr(strrchr(path, '.'));
@@ -340,7 +343,7 @@ static int import_users(struct ctl *ctl)
 		return ctl_import_sheet(ctl, text, "csv");
 	if (!err)
 		err = import_text(&ctl->op, &import, text);
-	/* Also after an error: these users have been added. */
+	/* The counts are printed after an error too, because those users have been added. */
 	json_auto_t *counts = json_pack("{s:I, s:I, s:I}", "added", (json_int_t)import.added,
 		"there_already", (json_int_t)import.there, "failed", (json_int_t)import.failed);
 	ctl_print(ctl, counts);

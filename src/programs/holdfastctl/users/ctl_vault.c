@@ -12,7 +12,8 @@
 #include "programs/holdfastctl/ctl_run.h"
 
 #define PAGE_MESSAGES 5000
-/* So few are purged by requests, without waiting for a task worker. */
+/* Up to this many messages are purged with one request each, which avoids the wait for a task
+ * worker. */
 #define PURGED_SINGLY_MAX 100
 
 static const struct ctl_column columns[] = {{"ID", "id", CTL_TEXT},
@@ -106,7 +107,8 @@ static int call_for_page(struct ctl *ctl, const json_t *messages, FILE *mbox, si
 	return worst;
 }
 
-/* False: the server does not start it, for example because it is older. */
+/* Purges the mail with a task. Returns false if the server does not start the task, as an older
+ * release does not. */
 static bool purge_by_task(struct ctl *ctl, const char *path, size_t *ret_done, int *ret_code)
 {
 	struct arena *arena = &ctl->op.arena;
@@ -154,7 +156,8 @@ static int call_for_listed(struct ctl *ctl, FILE *mbox, size_t *ret_done)
 	}
 }
 
-/* A short list spares the server from reading the whole vault. */
+/* Finds out whether more than PURGED_SINGLY_MAX messages match. The listing is limited, so that the
+ * server need not read the whole vault. */
 static int check_for_many(struct ctl *ctl, bool *ret_are_many)
 {
 	AUTO_REPLY(listing);
