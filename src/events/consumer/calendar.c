@@ -9,7 +9,7 @@
 #include "format/text/charset.h"
 #include "format/sieve/message.h"
 
-/* libical recurses over nested components. */
+/* The number of components is limited, because libical recurses over nested ones. */
 #define COMPONENTS_MAX 1000
 
 static bool is_calendar(struct message_view *view, const struct view_part *part)
@@ -28,7 +28,8 @@ static bool is_within_limits(struct slice text)
 	struct slice line;
 	if (text.len > CALENDAR_BYTES_MAX || slice_find_char(text, '\0') < text.len)
 		return false;
-	/* Folding can split the word, so a line that starts with its first letter counts. */
+	/* Counts the lines that may be a BEGIN. Only the first letter is tested, because line
+	 * folding can split the word. */
 	while (slice_split(&text, '\n', &line))
 		components += slice_starts_with_nocase(line, SLICE("B")) &&
 			      !slice_starts_with_nocase(line, SLICE("BY"));

@@ -20,14 +20,14 @@ extern const struct setting consumer_settings[];
  * duplicates. */
 struct consumer_event {
 	struct account_id account;
-	struct slice address; /* the account's; in a dead letter, as of the failure */
+	struct slice address; /* the account's address; in a dead letter, as of the failure */
 	uint64_t modseq;
 	struct uuid operation_id;
-	struct slice entry; /* mail/model/log_entry.h */
+	struct slice entry; /* the log entry, as in mail/model/log_entry.h */
 };
 
 enum delivery {
-	DELIVERY_DONE,    /* its effect is durable */
+	DELIVERY_DONE,    /* the event is processed, and its effect is durable */
 	DELIVERY_NOTHING, /* irrelevant to this consumer */
 	DELIVERY_FAILED,  /* retry later */
 	DELIVERY_REFUSED, /* becomes a dead letter at once */
@@ -44,8 +44,8 @@ struct consumer_outcome {
 
 struct consumer {
 	const char *name;  /* "usage", "webhook-crm": [a-z0-9-]; stored, so it must not change */
-	uint64_t delay_ms; /* so that one turn serves several commits */
-	unsigned workers;  /* threads */
+	uint64_t delay_ms; /* delays a turn, so that it serves several commits */
+	unsigned workers;  /* the number of threads */
 	/* Processes one event. An outage (error_is_outage()) does not count as an attempt, and is
 	 * retried without limit. Any other error counts as a failure of the event. */
 	struct error *(*take)(struct op *op, void *context, const struct consumer_event *event,
@@ -94,7 +94,7 @@ MUST_CHECK struct error *consumers_sweep(struct op *op, struct consumers *consum
 struct consumer_status {
 	const char *name;
 	uint64_t waiting;   /* accounts queued on this node */
-	uint64_t retrying;  /* those whose next event has failed */
+	uint64_t retrying;  /* queued accounts whose next event has failed */
 	uint64_t oldest_ms; /* age of the oldest queued account */
 	uint64_t done; /* events processed; this and the next three count since the node started */
 	uint64_t failures; /* failed attempts */

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Inside consumer/ only. */
+/* What the files of events/consumer share. */
 
 #include <stdatomic.h>
 
@@ -33,7 +33,8 @@ struct follower {
 	/* The cursor of accounts that have none stored: the time when the consumer was first
 	 * configured. */
 	uint64_t start_modseq;
-	/* A new consumer starts here, because the node may serve before it is prepared. */
+	/* When the consumer was added to this process. It becomes the start MODSEQ of a new
+	 * consumer, because the node may commit before consumers_prepare() has run. */
 	uint64_t added_us;
 	struct backlog backlog;
 	pthread_t *threads;
@@ -49,7 +50,7 @@ struct consumers {
 	struct bus *bus;          /* NULL: none */
 	_Atomic bool is_prepared; /* every consumer's start MODSEQ is known */
 	struct periodic sweeper;
-	bool has_workers; /* this and the times are the sweeper's own */
+	bool has_workers; /* only the sweeper uses this and the next two */
 	uint64_t count_due_ns, rests_until_ns;
 	uint64_t told_ns;       /* sweeper only: when a failure was last logged */
 	atomic_bool must_sweep; /* notifications may have been lost */
@@ -74,7 +75,7 @@ void consumers_request_sweep(struct consumers *consumers);
 struct position {
 	uint64_t modseq;           /* the cursor */
 	bool is_stored;            /* false: `modseq` is the start MODSEQ */
-	uint64_t version;          /* of its row */
+	uint64_t version;          /* the version of the cursor's row */
 	bool has_retry;            /* the event after the cursor has failed */
 	struct cursor_retry retry; /* its texts are in the arena */
 	bool has_retry_row;

@@ -137,7 +137,8 @@ static struct error *settle_page(struct op *op, struct consumers *consumers)
 	TRY(letters_list(op, consumers, &filter, buf_as_slice(at), PAGE, &letters, &count, &more));
 	for (size_t i = 0; i < count; i++) {
 		struct error *err = settle(op, consumers, &letters[i]);
-		/* One account's error must not block the others. */
+		/* Only an outage ends the work, so that one account's error does not block the
+		 * others. */
 		if (err && error_is_outage(err))
 			return err;
 	}

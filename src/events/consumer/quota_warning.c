@@ -15,7 +15,8 @@
 #include "storage/engine/rows.h"
 #include "storage/schema/quota_warning.h"
 
-/* Use must fall so many points below a threshold before that warns again. */
+/* Usage must fall this many percentage points below a threshold before that threshold warns
+ * again. */
 #define HYSTERESIS 5
 #define TEXT_MAX 900
 
@@ -36,7 +37,8 @@ const struct setting quota_warning_settings[] = {
 };
 /* clang-format on */
 
-/* The highest threshold up to `percent`; 0: none. False if the setting is invalid. */
+/* Finds the highest threshold that is at most `percent`, or 0 if there is none. Returns false if
+ * the setting is invalid. */
 static bool find_threshold(uint64_t percent, uint32_t *ret_threshold)
 {
 	struct slice rest = slice_from_cstr(config.thresholds), word;
@@ -233,7 +235,8 @@ static struct error *unless_removed(struct error *err)
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-/* The sweep asks this after another node has died, so it must not use this node's cached head. */
+/* The sweep calls this function, also after another node has died, so it must not use this node's
+ * cached head. */
 static struct error *is_current(
 	struct op *op, void *store, struct account_id account, bool *ret_is_current)
 {

@@ -53,10 +53,12 @@ const struct setting consumer_settings[] = {
 #define LOG_EVERY_NS (60 * NS_PER_S)
 /* Delays an account that the sweep found, because another node may be about to finish it. */
 #define FOUND_DELAY_NS (2 * NS_PER_S)
-/* Consumers yield to those that serve clients (nice(1)). */
+/* The nice(1) value of the consumers' threads, so that the threads that serve clients come
+ * first. */
 #define NICENESS 5
 
-/* Few notifications are held, so that a consumer that hangs does not use up the node's share. */
+/* A consumer's queue holds only a few bus notifications, so that a consumer that hangs cannot use
+ * up all that the bus gives this node. */
 static const struct backlog_options follower_options = {.held_max = 32,
 	.doublings = 7,
 	.waiting = &accounts_waiting,
@@ -89,8 +91,8 @@ static struct error *find_lagging_cursors(struct op *op, struct consumers *consu
 
 	TRY(commit_stored_modseq(op, mail_store_commit(consumers->store), account, &modseq));
 	TRY(positions_read(op, consumers, account, cursors));
-	/* A cursor ahead of the account is not in its log and needs a turn, unless it is just the
-	 * start MODSEQ. */
+	/* A cursor that is ahead of the account's MODSEQ needs a turn too, because it matches no
+	 * entry of the log. The consumer's start MODSEQ is exempt. */
 	for (size_t i = 0; i < consumers->follower_count; i++)
 		inout_behind[i] |=
 			!consumers->followers[i].consumer.is_current && modseq &&
@@ -112,7 +114,8 @@ static struct error *find_behind(struct op *op, struct consumers *consumers,
 	return find_lagging_cursors(op, consumers, account, inout_behind);
 }
 
-/* Only a consumer with a cursor needs the log to be kept. An error counts as lagging. */
+/* Returns true if a consumer with a cursor still needs the account's log. An error counts as
+ * lagging. */
 static bool is_behind(void *consumers, struct account_id account)
 {
 	AUTO_OP(op, "consumers");
@@ -137,11 +140,12 @@ static enum marker_action visit_account(
 	struct op *op, void *consumers, const struct sweep_visit *visit)
 {
 	bool behind[CONSUMERS_MAX] = {0};
-	/* A consumer without a cursor would cost two more reads for each marker. It is not urgent,
-	 * so it can wait for the last visit. */
+	/* A routine visit skips the consumers without a cursor, which would cost two more reads for
+	 * each marker. They are not urgent, and are checked at the marker's last visit. */
 	struct error *err = (visit->reason == VISIT_ROUTINE ? find_lagging_cursors : find_behind)(
 		op, consumers, visit->account, behind);
-	/* In doubt each consumer gets a turn, which retries and reports a failure. */
+	/* After an error every consumer gets a turn, which retries the read and reports a
+	 * failure. */
 	if (err && !engine_skip_damaged(op, &account_table, err))
 		memset(behind, true, sizeof(behind));
 	queue_behind(consumers, visit->account, behind);
@@ -247,8 +251,8 @@ static void *work(void *argument)
 	return NULL;
 }
 
-/* The sweeper calls it in each round, so a thread that cannot start is tried again. Each consumer
- * gets one before any gets more. */
+/* Starts the missing worker threads, one for each consumer before any gets a second. The sweeper
+ * calls this in each round, so a thread that cannot start is tried again. */
 static void start_followers(struct consumers *consumers)
 {
 	for (bool has_started = true; has_started;) {

@@ -93,7 +93,8 @@ static struct error *compare_usage(
 struct error *usage_renew(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *inout_fixed)
 {
-	/* Taken before the read, so that the row of a commit in between wins. */
+	/* The time, which becomes the row's version, is taken before the read, so that the row of a
+	 * later commit wins. */
 	const uint64_t now_us = clock_realtime_us();
 	struct comparison found = {0};
 	struct error *err = compare_usage(op, store, account, &found);
@@ -104,7 +105,8 @@ struct error *usage_renew(
 	return NULL;
 }
 
-/* Only usage_renew() can replace a row that is as new as the head. */
+/* A wrong row whose version is at least the account's MODSEQ counts as current, because only
+ * usage_renew() can replace it. */
 static struct error *is_current(
 	struct op *op, void *store, struct account_id account, bool *ret_is_current)
 {

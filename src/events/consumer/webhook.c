@@ -55,7 +55,8 @@ static void judge(
 {
 	struct consumer_outcome *outcome = ret_outcome;
 	int status = request->status;
-	/* Only a successful response can be too large, so the event was accepted. */
+	/* is_too_large is set only for a response with a success status, so the event was
+	 * accepted. */
 	bool is_taken = (status >= 200 && status < 300) || request->is_too_large;
 	*outcome = (struct consumer_outcome){.delivery = DELIVERY_FAILED};
 	if (is_taken)

@@ -151,7 +151,8 @@ struct error *webhook_body(struct op *op, struct mail_store *store,
 		.mailboxes = &mailboxes,
 		.wanted = wanted};
 	*ret_body = SLICE_NONE;
-	/* The account of a dead letter may have gone. */
+	/* A missing account is no error, because it may have been removed before a dead letter is
+	 * redelivered. */
 	struct error *err = mailbox_list(op, store, event->account, &mailboxes);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;

@@ -17,8 +17,8 @@ static json_t *optional(const char *text)
 	return text ? webhook_text(slice_from_cstr(text)) : json_null();
 }
 
-/* Empty for a message that a client has appended or copied, or whose structure names no calendar.
- */
+/* Reads the content of a delivered message that may have a calendar part. The result is empty for a
+ * message that a client has appended or copied, or whose structure names no calendar. */
 static struct error *read_candidate(struct op *op, struct mail_store *store,
 	struct account_id account, const struct log_item *item, struct slice *ret_content)
 {
@@ -47,7 +47,8 @@ struct error *webhook_add_calendars(struct op *op, struct mail_store *store,
 	struct slice content;
 	struct header_field path = {0};
 	struct error *err = read_candidate(op, store, account, item, &content);
-	/* The message may have been purged since. */
+	/* ERR_NOT_FOUND is no error, because the message may have been purged since its
+	 * delivery. */
 	if (err || !content.len)
 		return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 	size_t count;

@@ -3,7 +3,7 @@
 #include "events/consumer/webhook_private.h"
 #include "mail/model/acl.h"
 
-/* In the order of enum right. */
+/* These letters are in the order of enum right. */
 static const char right_letters[] = "lrswipkxtea";
 
 static json_t *mailbox_event(struct op *op, const char *event, const struct log_item *item)

@@ -32,15 +32,16 @@ const struct setting extension_settings[] = {
 };
 /* clang-format on */
 
-/* The functions of the table `holdfast` that register, by enum extension_kind. */
+/* The names of the functions in the Lua table `holdfast` with which a script registers each enum
+ * extension_kind. */
 static const char *const registrars[EXTENSION_KIND_COUNT] = {
 	"condition", "action", "listener", "get", "post", "imap_command"};
 
-/* For the life of the process. */
+/* The loaded scripts, which last for the life of the process. */
 static struct {
 	bool is_done;
 	struct arena arena;
-	struct slice chunks[SCRIPTS_MAX]; /* compiled */
+	struct slice chunks[SCRIPTS_MAX]; /* the compiled scripts */
 	size_t chunk_count;
 	struct {
 		enum extension_kind kind;
@@ -68,7 +69,7 @@ const char *extension_find(enum extension_kind kind, struct slice name)
 	return NULL;
 }
 
-/* NULL, or what is wrong. */
+/* Registers a name. Returns NULL, or a text that says why the name is refused. */
 static const char *add_name(enum extension_kind kind, struct slice name)
 {
 	bool is_valid = name.len && name.len <= NAME_LENGTH_MAX, is_upper = true;

@@ -26,20 +26,23 @@ extern const struct setting extension_settings[];
  * file and line, and *ret_setting the setting. */
 MUST_CHECK struct error *extensions_load(struct op *op, const char **ret_setting);
 
-/* Borrows what the scripts' services need. Before the first call. */
+/* Sets the store and the directory that the scripts use. Both are borrowed. Call it before the
+ * first extension_call(). */
 void extensions_connect(struct mail_store *store, struct accounts *accounts);
 
-/* NULL past the last one of the kind. */
+/* Returns the registered name with this index among those of the kind, or NULL after the last. */
 const char *extension_name_at(enum extension_kind kind, size_t index);
 
-/* The registered name, which lasts; NULL if there is none. IMAP commands match in any case. */
+/* Returns the name as it was registered, valid for the life of the process, or NULL if there is
+ * none. IMAP commands match in any case. */
 const char *extension_find(enum extension_kind kind, struct slice name);
 
-/* Takes the argument; the caller owns the result. ERR_INTERNAL: the script has failed or exceeded a
- * limit, which is logged. ERR_INVALID: it has called holdfast.fail(), whose text is for the client.
- */
+/* Calls a registered function. It takes ownership of `argument`, and the caller owns the result.
+ * ERR_INTERNAL: the script has failed or exceeded a limit, which is logged. ERR_INVALID: the script
+ * has called holdfast.fail(), whose text is for the client. */
 MUST_CHECK struct error *extension_call(struct op *op, enum extension_kind kind, const char *name,
 	json_t *argument, json_t **ret_result);
 
-/* For arguments: Lua strings need not be UTF-8. */
+/* Makes a JSON string for an argument. The bytes need not be UTF-8, because Lua strings need not
+ * be. */
 json_t *extension_string(struct slice bytes);

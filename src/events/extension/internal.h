@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within extension only. */
+/* What the files of events/extension share. */
 
 #include <lua.h>
 
@@ -16,8 +16,8 @@ extern struct extension_config extension_config;
 /* One Lua state. */
 struct sandbox {
 	struct op *op;
-	uint64_t bytes, instructions;      /* used */
-	bool is_loading;                   /* the top level of the scripts runs */
+	uint64_t bytes, instructions;      /* the amounts used so far */
+	bool is_loading;                   /* the scripts' top level is running */
 	struct extension_message *message; /* may be NULL */
 	void *context;
 };
@@ -37,10 +37,11 @@ void services_add(lua_State *lua);
 /* Gives the table on top of the stack the methods of the sandbox's message. */
 void message_methods_add(lua_State *lua);
 
-/* Each may raise a Lua error. */
-struct op *service_begin(lua_State *lua, uint64_t cost); /* in instructions */
+/* Each of the functions below may raise a Lua error. */
+struct op *service_begin(lua_State *lua, uint64_t cost); /* `cost` is in Lua instructions */
 struct slice service_text_at(lua_State *lua, int index);
 NORETURN void service_raise(lua_State *lua, struct error *err);
 void value_push(lua_State *lua, const json_t *value);
-/* *ret_value is the caller's to release even then. A sequence becomes an array, and so does {}. */
+/* Converts a Lua value to JSON. The caller must release *ret_value even after a Lua error. A
+ * sequence or an empty table becomes an array. */
 void value_take(lua_State *lua, int index, json_t **ret_value);

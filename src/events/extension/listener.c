@@ -21,7 +21,7 @@ struct passing {
 	struct actor actor;
 	struct log_item *appends;
 	size_t append_count;
-	size_t next; /* the changes name the appends in their order */
+	size_t next; /* the next of `appends` to match; the changes have the same order */
 };
 
 static struct error *read_entry(struct op *op, struct passing *p)
@@ -42,7 +42,8 @@ static struct error *read_entry(struct op *op, struct passing *p)
 	return log.err;
 }
 
-/* NULL unless the change is about one message. */
+/* Returns the LOG_APPEND of the message that the change is about, or NULL if it is not about one
+ * message. */
 static const struct log_item *append_of(struct op *op, struct passing *p, json_t *change)
 {
 	const char *id = json_string_value(json_object_get(change, "message"));
@@ -72,11 +73,13 @@ static struct error *call_listener(
 	TRY(stored_message_open(op, p->store, item, &stored));
 	struct error *err = extension_call_about(
 		op, EXTENSION_LISTENER, name, json_incref(change), &stored.base, &result);
-	/* A listener that answered an undo would make its change again. */
+	/* A listener's changes are dropped if the event comes from an undo, because they would
+	 * repeat what was undone. */
 	if (!err && p->actor.kind != ACTOR_UNDO)
 		err = stored_message_commit(op, &stored, p->event, name);
 	stored_message_close(&stored);
-	/* The message or its account has been purged, and no retry brings it back. */
+	/* ERR_NOT_FOUND is not retried, because it means that the message or its account has been
+	 * purged. */
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
@@ -87,7 +90,8 @@ static struct error *pass_changes(struct op *op, struct passing *p, json_t *body
 		json_t *change = json_array_get(changes, i);
 		struct slice event =
 			slice_from_cstr(json_string_value(json_object_get(change, "event")));
-		/* mailbox-created goes to the listener for mailbox. */
+		/* The listener is named by the event's first word, so "mailbox-created" goes to
+		 * "mailbox". */
 		const char *name = extension_find(
 			EXTENSION_LISTENER, slice_range(event, 0, slice_find_char(event, '-')));
 		json_object_set(change, "id", json_object_get(body, "id"));
@@ -104,7 +108,8 @@ static struct error *take(struct op *op, void *store, const struct consumer_even
 	struct passing passing = {.store = store, .event = event};
 	struct slice text = SLICE_NONE;
 	TRY(read_entry(op, &passing));
-	/* No listener gets any listener's change, or two could keep each other going. */
+	/* A change that a listener has made is passed to no listener, or two could trigger each
+	 * other for ever. */
 	if (!actor_is_listener(&passing.actor))
 		TRY(webhook_body(op, store, event, extension_listened_events(), &text));
 	*ret_outcome =

@@ -10,7 +10,7 @@
 #define FIELDS_MAX 1000
 #define NAME_MAX_BYTES 200
 #define TYPE_MAX_BYTES 127
-/* A read may be a request to a store. */
+/* A read counts as this many Lua instructions, because it may be a request to a store. */
 #define READ_INSTRUCTIONS 1000
 #define BYTES_PER_INSTRUCTION 100
 
@@ -39,7 +39,8 @@ static void push_lower(lua_State *lua, struct slice text)
 	luaL_pushresultsize(&buffer, text.len);
 }
 
-/* Refuses what could never fit before it is read. */
+/* Charges a read against the instruction limit. A read that could never fit into the memory limit
+ * is refused before it is made. */
 static struct op *begin_read(lua_State *lua, uint64_t bytes)
 {
 	if (bytes > extension_config.memory_bytes)
@@ -115,7 +116,8 @@ static bool is_leaf_type(struct slice type)
 	       !slice_starts_with_nocase(type, SLICE("message/"));
 }
 
-/* The values stay on the stack, which keeps them alive. */
+/* Reads the options of a replacement. The Lua values are left on the stack, which keeps the
+ * borrowed strings alive. */
 static void read_options(lua_State *lua, int index, struct extension_replacement *replacement)
 {
 	luaL_checktype(lua, index, LUA_TTABLE);
@@ -211,7 +213,8 @@ static void push_part(lua_State *lua, struct message_view *view, const struct vi
 	lua_setfield(lua, -2, "depth");
 	lua_pushboolean(lua, part->mime->kind == MIME_LEAF);
 	lua_setfield(lua, -2, "leaf");
-	/* The name is decoded for every recipient, so it must not stay in the view's arena. */
+	/* The decoded name is released at once, because this runs for every recipient, and the
+	 * view's arena would keep growing. */
 	struct arena_mark mark = arena_mark(view->arena);
 	push_text(lua, view_part_file_name(view, part));
 	arena_release(view->arena, mark);

@@ -8,9 +8,9 @@
 
 /* The texts borrow from the script, so they last only during the call of `replace`. */
 struct extension_replacement {
-	size_t part; /* as in view_parts() */
+	size_t part; /* an index into the result of view_parts() */
 	struct slice content;
-	struct slice type, file_name; /* empty: as before */
+	struct slice type, file_name; /* empty: unchanged */
 	bool is_attachment;
 };
 
@@ -21,10 +21,12 @@ struct extension_message {
 	uint64_t size;
 	struct error *(*read)(struct op *op, struct extension_message *message, uint64_t from,
 		uint64_t to, struct slice *ret_bytes);
-	/* The view has every part and header, but may lack bodies. It precedes the next three. */
+	/* Returns a view with every part and header, which may lack the bodies. It is called before
+	 * any of the next three functions. */
 	struct error *(*examine)(
 		struct op *op, struct extension_message *message, struct message_view **ret_view);
-	uint64_t (*body_size)(struct extension_message *message, size_t part); /* encoded */
+	/* Returns the size of a part's body before decoding. */
+	uint64_t (*body_size)(struct extension_message *message, size_t part);
 	/* As view_part_content(). */
 	struct error *(*decode)(struct op *op, struct extension_message *message, size_t part,
 		struct slice *ret_content);

@@ -33,7 +33,8 @@ static void count_instructions(lua_State *lua, lua_Debug *where)
 	luaL_error(lua, "extensions.max_instructions was exceeded");
 }
 
-/* A finaliser would run without the instruction limit. */
+/* Replaces setmetatable() with a version that refuses __gc, because a finaliser would run without
+ * the instruction limit. */
 static int set_metatable(lua_State *lua)
 {
 	luaL_checktype(lua, 1, LUA_TTABLE);
@@ -53,7 +54,8 @@ static int open_libraries(lua_State *lua)
 	static const luaL_Reg libraries[] = {{LUA_GNAME, luaopen_base},
 		{LUA_STRLIBNAME, luaopen_string}, {LUA_TABLIBNAME, luaopen_table},
 		{LUA_MATHLIBNAME, luaopen_math}, {LUA_UTF8LIBNAME, luaopen_utf8}};
-	/* The handler of xpcall would also run without the instruction limit. */
+	/* xpcall is removed because its handler, like a finaliser, would run without the
+	 * instruction limit. */
 	static const char *const removed[] = {
 		"dofile", "loadfile", "load", "print", "warn", "xpcall"};
 	static const char *const of_os[] = {"time", "date"};

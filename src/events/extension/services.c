@@ -11,7 +11,8 @@
 #define LOG_MAX 1000
 #define RESPONSE_MAX MIB(1)
 #define HEADERS_MAX 20
-/* So many requests, or a hundred times as many log lines, use up the default limit. */
+/* A request counts as this many Lua instructions, and a log line as a hundredth of that. The
+ * default limit thus allows 100 requests. */
 #define REQUEST_INSTRUCTIONS 100000
 
 static struct {

@@ -81,7 +81,8 @@ struct error *stored_message_open(struct op *op, struct mail_store *store,
 	struct message message;
 	TRY(message_row_decode(op, item->uid,
 		row_encode_in(&op->arena, &mailbox_message_row, &item->row), &message));
-	/* It may have been expunged since, so missing content is no damage. */
+	/* The message is marked as expunged, so that missing content is not reported as damage. It
+	 * may indeed have been expunged since the event. */
 	message.is_expunged = true;
 	*ret_stored = (struct stored_message){.base = {.size = message.size,
 						      .read = read_range,
@@ -150,7 +151,8 @@ static struct slice idempotency_key(struct arena *arena, const struct stored_mes
 	return slice_of(key, IDEMPOTENCY_KEY_SIZE);
 }
 
-/* A move into its own mailbox would only give the message another UID. */
+/* Checks whether the listener has asked for a move to another mailbox. A move into the message's
+ * own mailbox is skipped, because it would only change the UID. */
 static struct error *is_moving(
 	struct op *op, struct stored_message *stored, struct account_id account, bool *ret_is)
 {

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within extension only: the stored message of a listener's event, and the changes to it. */
+/* The stored message of a listener's event, and the changes to it. Private to events/extension. */
 
 #include "events/consumer/consumer.h"
 #include "events/extension/message.h"
@@ -9,17 +9,18 @@
 
 #define CHANGED_FLAGS_MAX 32
 
-/* What one call has asked for. */
+/* The changes that one call of a listener has asked for. */
 struct message_changes {
 	struct {
 		struct slice name;
 		bool is_set;
 	} flags[CHANGED_FLAGS_MAX];
 	size_t flag_count;
-	struct slice folder; /* empty: it stays */
+	struct slice folder; /* the folder to move the message to; empty: it stays */
 };
 
-/* Returns NULL, or what is wrong. The last request for a flag counts. */
+/* Records a request to change a flag; the last request for each flag counts. Returns NULL, or a
+ * text that says why the request is refused. */
 const char *message_changes_flag(
 	struct arena *arena, struct message_changes *changes, struct slice name, bool is_set);
 

@@ -62,7 +62,8 @@ static bool is_sequence(lua_State *lua, int index)
 	return count == lua_rawlen(lua, index);
 }
 
-/* The value on top of the stack; a table comes out empty. */
+/* Converts the value on top of the stack to JSON. A table becomes an empty array or object, which
+ * fill() completes. */
 static json_t *shell_of(lua_State *lua, size_t *inout_bytes)
 {
 	json_t *value = NULL;
