@@ -4,11 +4,13 @@
 #include "base/log.h"
 #include "base/sync.h"
 
-/* Each request needs a connection to the bucket, and most need a thread. */
+/* The limit on a node's early requests. Each needs a connection to the bucket, and most need a
+ * thread. */
 #define REQUESTS_MAX ((size_t)100)
 #define BYTES_MAX MIB(128)
 #define HOLDER_BYTES_MAX MIB(16)
-/* After a failure, holders get an eighth for this long, in case the link is too slow for more. */
+/* For this long after an early request has failed, a holder may reserve only an eighth of
+ * HOLDER_BYTES_MAX, in case the link is too slow for more. */
 #define CAUTION_NS (300 * NS_PER_S)
 #define TIMEOUT_NS (10 * NS_PER_S)
 

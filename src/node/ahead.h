@@ -1,26 +1,31 @@
 #pragma once
 
-/* The memory, threads and time for requests that are made before their turn. All such work shares
- * the limits, and what does not fit is left to the ordinary path. Any thread. */
+/* Limits the memory, threads and time of early requests, such as reading content ahead. A holder is
+ * one user of that memory, such as a read-ahead or a batch. All holders share the node's limits,
+ * and content that does not fit is requested later, when it is needed. Any thread. */
 
 #include "base/parallel.h"
 
-/* The transfer of a larger message takes longer than its round trip. */
+/* A larger message is not requested early, because its transfer takes longer than the round trip
+ * that would be saved. */
 #define AHEAD_MESSAGE_MAX MIB(1)
 /* Messages that an import or a restore prepares at once. */
 #define AHEAD_BATCH ((size_t)50)
 /* A task with a low rate stops gathering a batch after this time, so that its progress shows. */
 #define AHEAD_GATHER_NS (100 * NS_PER_MS)
-/* Content is held as it is stored, as it is opened, and as it is kept. */
+/* The memory to reserve for a message. Its content is in memory three times: as stored, as decoded,
+ * and as the copy that is kept. */
 #define AHEAD_COST(size) (3 * (size))
 
-/* Call it before threads start. 0: there is no limit. */
+/* Derives the limits from the node's memory limit, which is 0 if there is none. Call it before
+ * threads start. */
 void ahead_plan(uint64_t memory_limit);
 
-/* How many holders can have all the memory that one may take; at least 1. */
+/* Returns how many holders can reserve their maximum at the same time, and at least 1. */
 size_t ahead_holders_max(void);
 
-/* How much mail a client should send at once. Its request is parsed before anything is reserved. */
+/* Returns how many bytes of mail an importing client should send in one request. The request is
+ * parsed before any memory is reserved for it. */
 uint64_t ahead_request_bytes(void);
 
 /* Adds to what a holder has reserved. False: the holder or the node has reached its limit. */
@@ -31,12 +36,13 @@ void ahead_release(uint64_t held);
 size_t ahead_take_requests(size_t wanted);
 void ahead_end_requests(size_t taken);
 
-/* As parallel_each(), on up to `width` threads. If too few are free, it leaves out the last
- * indexes, or all. */
+/* Like parallel_each(), on up to `width` threads. If the node's limit on requests allows fewer
+ * threads, `work` is not called for the last indexes, or for any. */
 MUST_CHECK struct error *ahead_each(
 	struct op *op, size_t width, size_t count, parallel_work work, void *context);
 
-/* Leaves the ordinary path the time to repeat a request. Returns the deadline to put back. */
+/* Shortens the operation's deadline for an early request, so that there is time to repeat the
+ * request if it fails. Returns the former deadline, which the caller must restore. */
 uint64_t ahead_shorten_deadline(struct op *op);
 
 void ahead_report_failure(struct op *op, const struct error *err);

@@ -1,5 +1,6 @@
-/* The trusted time advances with the boot clock. It survives a restart as the modification time of
- * an empty file, which a full disk can still change. */
+/* Compares the clock with a trusted time, which advances with the boot clock. The trusted time
+ * survives a restart as the modification time of an empty file, which can be set on a full disk
+ * too. */
 
 #include "node/clock_guard.h"
 

@@ -62,7 +62,8 @@ static uint64_t free_bytes(const struct statfs *disk)
 	return (uint64_t)disk->f_bavail * (uint64_t)disk->f_frsize;
 }
 
-/* Subvolumes and datasets have device numbers of their own, but run out of space together. */
+/* Returns true if `path` may share its free space with the file system `own`. Btrfs subvolumes and
+ * ZFS datasets have device numbers of their own, but run out of space together. */
 static bool may_share_pool(const struct statfs *own, const char *path, uint64_t wanted)
 {
 	struct statfs other;

@@ -5,7 +5,8 @@
 
 #include "base/op.h"
 
-/* Before any thread starts. Without it, there is always room. */
+/* Call it before any thread starts. In a program that never calls it, disk_require_room() always
+ * succeeds. */
 void disk_room_init(const char *data_directory, uint64_t kept_bytes);
 uint64_t disk_room_kept_bytes(void);
 const char *disk_data_directory(void);
@@ -14,7 +15,7 @@ const char *disk_data_directory(void);
  * has none. Returns -1 and sets errno on failure. */
 int disk_open_scratch_file(const char *directory);
 
-/* Is it on the data directory's file system? */
+/* Returns true if `path` is on the data directory's file system. */
 bool disk_is_that_of_data(const char *path);
 
 /* ERR_LIMIT: `bytes` more in `directory` would leave too little for mail. NULL means the data

@@ -5,18 +5,19 @@
 
 #include "base/clock.h"
 
-/* A busy server is judged by at least this long, or else by the whole window, because short runs
- * of failures are then bound to occur by chance. */
+/* A failure rate is measured over at least this time, or over the whole window if that is shorter.
+ * On a busy server, short runs of failures are bound to occur by chance. */
 #define SPAN_MIN_NS (60 * NS_PER_S)
 /* After this long without a failure, one success ends a finding. */
 #define CALM_NS (3600 * NS_PER_S)
-/* It spans a weekend. */
+/* Older outcomes are ignored. The time is long enough to span a weekend. */
 #define MEMORY_NS (72 * CALM_NS)
 #define CAUSE_LETTERS 40
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct health_share *registered;
-static size_t explained_outages; /* in the last report, without those of the shares */
+/* The outages in the last report, except those that the shares added. */
+static size_t explained_outages;
 
 void health_share_register(struct health_share *share)
 {
@@ -63,7 +64,7 @@ void health_share_record(struct health_share *share, struct op *op, const struct
 
 /* ---- Judging, under the lock ---- */
 
-/* 0 is the latest. */
+/* Returns an outcome by its age. Age 0 is the latest outcome. */
 static const struct health_outcome *outcome_at(const struct health_share *share, size_t age)
 {
 	return &share->outcomes[(share->total - 1 - age) % HEALTH_SHARE_WINDOW];
@@ -91,9 +92,10 @@ struct stretch {
 	size_t length, failures;
 };
 
-/* The longest stretch of the latest outcomes that is a finding; of length 0 if there is none. A
- * fault that hits only some mail lets runs of successes through, so it is over only when the latest
- * run is longer than all of those. */
+/* Returns the longest stretch of the latest outcomes whose failure rate warrants a finding, or a
+ * length of 0 if there is none. A fault that hits only some mail leaves runs of successes between
+ * its failures. The fault counts as over once the current run of successes is longer than all of
+ * those. */
 static struct stretch find_stretch(const struct health_share *share)
 {
 	const uint64_t now_ns = clock_monotonic_ns();
@@ -123,7 +125,7 @@ static struct stretch find_stretch(const struct health_share *share)
 	return found;
 }
 
-/* The latest failure of the commonest cause. */
+/* Returns the latest failure with the most common cause among the last `length` outcomes. */
 static const struct health_outcome *find_commonest(const struct health_share *share, size_t length)
 {
 	const struct health_outcome *commonest = outcome_at(share, 0);
@@ -173,7 +175,8 @@ void health_report_add_shares(struct health_report *report)
 {
 	struct health_report others = *report;
 	pthread_mutex_lock(&lock);
-	/* A finding that a share has made an outage is counted only after the shares are judged. */
+	/* The shares are judged before the outages are counted, because judge() can turn another
+	 * finding into an outage. */
 	for (struct health_share *share = registered; share && !report->is_partial;
 		share = share->next)
 		judge(share, report);

@@ -1,7 +1,8 @@
 #pragma once
 
-/* The share of failures among the latest outcomes at one exit of the server. It makes a finding of
- * any cause that turns clients away, also of one that has no signal. Any thread. */
+/* Tracks a failure rate: the share of failures among the latest outcomes of one kind, such as
+ * logins or incoming mail. A high rate becomes a health finding, even if no health signal covers
+ * its cause. Any thread. */
 
 #include "base/health.h"
 
@@ -10,17 +11,19 @@
 struct health_outcome {
 	uint64_t at_ns;
 	bool has_failed;
-	uint64_t subject; /* a hash; 0: it differs from every other */
+	uint64_t subject; /* a hash of the failure's subject; 0: unlike every other subject */
 	uint64_t cause;   /* a hash of `root` without its numbers */
 	char root[HEALTH_DETAIL_MAX],
-		text[HEALTH_DETAIL_MAX]; /* the innermost error, and the chain */
+		text[HEALTH_DETAIL_MAX]; /* the innermost error's message, and the whole chain */
 };
 
 struct health_share {
 	enum health_concern concern;
 	const char *problem, *advice;
-	unsigned subjects; /* a finding needs failures of this many, */
-	unsigned percent;  /* which are this much of the outcomes since the first of them */
+	unsigned subjects; /* A finding requires failures of at least this many subjects. */
+	/* The failures must also be at least this percentage of the outcomes since the first
+	 * failure. */
+	unsigned percent;
 	/* Private. */
 	struct health_outcome *outcomes; /* a ring of HEALTH_SHARE_WINDOW */
 	size_t total;
@@ -29,20 +32,23 @@ struct health_share {
 
 void health_share_register(struct health_share *share);
 
-/* Records a success (NULL), or a failure that is this server's fault. An operation that was
- * cancelled, or that will be repeated where it may wait, has no outcome. */
+/* Records a success if `err` is NULL, and otherwise a failure, which must be this server's fault.
+ * Nothing is recorded for an operation that was cancelled, or that will be repeated on a thread
+ * that may block. */
 void health_share_record(struct health_share *share, struct op *op, const struct error *err);
 
-/* The same, but failures with one `subject`, such as a domain, count as one subject. */
+/* Like health_share_record(), but all failures with the same `subject`, such as a domain, count as
+ * one towards `subjects`. */
 void health_share_record_for(
 	struct health_share *share, struct op *op, struct slice subject, const struct error *err);
 
-/* Adds an outage for each share that is too high, so call it last. A finding that already quotes
- * the cause becomes the outage instead. Such a finding knows when its cause has gone, so the end of
- * an outage makes the shares forget their failures. */
+/* Adds an outage for each failure rate that is too high. Call it after all other findings are
+ * added, because a finding that already quotes the cause is marked as the outage instead. When such
+ * an outage ends, its cause is known to be gone, so all recorded outcomes are discarded. */
 void health_report_add_shares(struct health_report *report);
 
-/* The arguments after the name are the public fields, by name. */
+/* Defines and registers a struct health_share. The further arguments are designated initialisers
+ * for its public fields. */
 #define HEALTH_SHARE(variable, ...)                                                           \
 	static struct health_outcome variable##_outcomes[HEALTH_SHARE_WINDOW];                \
 	static struct health_share variable = {.outcomes = variable##_outcomes, __VA_ARGS__}; \

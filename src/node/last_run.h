@@ -5,8 +5,10 @@
 
 #include <stdint.h>
 
-/* Returns how long ago the job ran. Without a usable record, it records the present. */
+/* Returns how long ago the job ran. If there is no usable record, the current time is recorded as
+ * its last run. */
 uint64_t last_run_age_ns(const char *folder, const char *name);
 
-/* A failure is only logged, because it costs no more than an early or a late round. */
+/* Records that the job has run now. A failure is only logged, because it merely makes the next run
+ * early or late. */
 void last_run_record(const char *folder, const char *name);

@@ -14,7 +14,7 @@ struct step_event {
 	unsigned attempt;    /* counted from 1; 0 if the step has no retries */
 	uint32_t uid;        /* 0: none */
 	uint64_t modseq;     /* 0: none */
-	uint64_t name_hash;  /* of the Message-ID; 0: not known */
+	uint64_t name_hash;  /* the hash of the Message-ID; 0: not known */
 	struct op_sent sent; /* the consistency levels used */
 	char detail[160];    /* set by steps_record_detail */
 	const char *node;    /* the node that reported it; NULL for this process */
@@ -25,7 +25,8 @@ struct step_event {
 
 void steps_record(const struct step_event *note);
 
-/* A step with a text that is not static. The text is cut at a character boundary. */
+/* Records an event with a `detail` text, which is copied. A long text is cut at a character
+ * boundary. */
 void steps_record_detail(const struct op *op, struct uuid account, const char *step,
 	const char *outcome, struct slice detail);
 
