@@ -48,7 +48,7 @@ struct admin_context {
 	const char *durability; /* what a failover of the database risks; may be NULL */
 	/* Returns a text that lists the safeguards which are turned off, or NULL. The function
 	 * pointer is NULL until the node has started. */
-	const char *(*promises_off)(struct arena *arena);
+	const char *(*describe_disabled_safeguards)(struct arena *arena);
 	/* Returns a notice if mail from the internet is not filtered, or NULL. The pointer is NULL
 	 * until the node has started. */
 	const char *(*describe_filtering)(struct op *op, const struct rules *rules);

@@ -132,7 +132,10 @@ static struct error *get_faults(struct admin_request *request)
 		context->describe_filtering
 			? context->describe_filtering(&request->op, context->rules)
 			: NULL,
-		"off", context->promises_off ? context->promises_off(&request->op.arena) : NULL);
+		"off",
+		context->describe_disabled_safeguards
+			? context->describe_disabled_safeguards(&request->op.arena)
+			: NULL);
 	return NULL;
 }
 

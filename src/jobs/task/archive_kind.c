@@ -130,7 +130,7 @@ static void set_next_uid(struct archive *archive, struct slice folder, uint64_t 
 	hash_map_put(&archive->next_uids, folder, (void *)(uintptr_t)uid);
 }
 
-static void recall_entry(void *context, struct slice extra)
+static void note_saved_entry(void *context, struct slice extra)
 {
 	struct archive *archive = context;
 	const struct slice folder = zip_extra_find(extra, EXTRA_MAILBOX);
@@ -153,7 +153,7 @@ static struct error *begin(struct op *op, struct task_run *run)
 	if (flock(archive->zip.fd, LOCK_EX | LOCK_NB) != 0)
 		return op_fail(op, ERR_UNAVAILABLE, "the archive cannot be locked: %m");
 	run->counts[MESSAGES] = 0;
-	TRY(zip_resume(op, &archive->zip, recall_entry, archive));
+	TRY(zip_resume(op, &archive->zip, note_saved_entry, archive));
 
 	/* A resumed file without any message is started again, because it may have been cut off
 	 * within a folder's annotations. */

@@ -226,7 +226,7 @@ void backup_watch_wake(void)
 	periodic_wake(&job);
 }
 
-void backup_watch_hurry(void)
+void backup_watch_report_damage(void)
 {
 	is_store_damaged = is_urgent = true;
 	periodic_wake(&job);

@@ -21,7 +21,7 @@ void backup_watch_wake(void);
 
 /* Reports that the store is damaged, and starts a run now, whatever the schedule. Any thread may
  * call this, even before backup_watch_start(). */
-void backup_watch_hurry(void);
+void backup_watch_report_damage(void);
 
 /* Call this when a run has failed before writing its manifest. If damage in the store can be the
  * cause, all incoming mail is deferred from then on, because no backup would have it. */

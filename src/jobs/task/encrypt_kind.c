@@ -99,7 +99,7 @@ static struct error *wait_briefly(struct op *op, struct task_run *run)
 }
 
 /* Adds a finding, unless the task has it already. */
-static void say(struct step *step, const char *text)
+static void add_finding_once(struct step *step, const char *text)
 {
 	const struct slice line = slice_from_cstr(text),
 			   findings = buf_as_slice(&step->run->findings);
@@ -114,7 +114,7 @@ static void report_damage(void *context, const char *text)
 	struct step *step = context;
 	step->at.damaged++;
 	if (step->counts[ROUNDS])
-		say(step, text);
+		add_finding_once(step, text);
 }
 
 /* ---- What the task requires ---- */
@@ -193,8 +193,8 @@ static struct error *visit_partition(struct op *op, struct step *step, const str
 	step->counts[ENCRYPTED_ROWS] += renewal.rewritten;
 	step->counts[DISCARDED_ROWS] += renewal.discarded;
 	if (renewal.discarded)
-		say(step, arena_printf(
-				  &op->arena, "unreadable rows of %s were deleted", table->name));
+		add_finding_once(step, arena_printf(&op->arena,
+					       "unreadable rows of %s were deleted", table->name));
 	step->at.has_changed |= renewal.rewritten > 0;
 	step->at.after = step->at.partition;
 	return keep_pace(op, step->run, renewal.visited);
@@ -388,24 +388,29 @@ static struct error *drop_other_needs(struct op *op, struct step *step)
 		if (is_covered(step, needs.items[i]))
 			TRY(store_need_set(op, step->engine, needs.items[i], false));
 
-	say(step, arena_printf(&op->arena, "everything is encrypted with the key " SLICE_FMT,
-			  SLICE_ARG(step->at.key)));
+	add_finding_once(
+		step, arena_printf(&op->arena, "everything is encrypted with the key " SLICE_FMT,
+			      SLICE_ARG(step->at.key)));
 	for (size_t i = 1; i < keys->count; i++)
-		say(step, arena_printf(&op->arena,
-				  "the key " SLICE_FMT
-				  " may leave content.key_file; keep a copy of it "
-				  "while older backup runs or checkpoints exist, because they need "
-				  "it",
-				  SLICE_ARG(seal_key_name(&keys->items[i]))));
+		add_finding_once(step,
+			arena_printf(&op->arena,
+				"the key " SLICE_FMT
+				" may leave content.key_file; keep a copy of it "
+				"while older backup runs or checkpoints exist, because they need "
+				"it",
+				SLICE_ARG(seal_key_name(&keys->items[i]))));
 	if (blob_sealed_config.accept_plain)
-		say(step, "you can remove content.accept_plain; older backup runs and checkpoints "
-			  "still have unencrypted mail, and restoring them needs that setting");
+		add_finding_once(step,
+			"you can remove content.accept_plain; older backup runs and checkpoints "
+			"still have unencrypted mail, and restoring them needs that setting");
 	if (step->engine->is_shared || stores.primary->is_outside_engine)
-		say(step, "a database keeps former values until it compacts or vacuums them, and a "
-			  "versioned bucket until its old versions expire");
+		add_finding_once(step,
+			"a database keeps former values until it compacts or vacuums them, and a "
+			"versioned bucket until its old versions expire");
 	if (step->engine->has_remote_datacenters)
-		say(step, "run the command in each data centre, and repair Cassandra, before you "
-			  "change the settings");
+		add_finding_once(step,
+			"run the command in each data centre, and repair Cassandra, before you "
+			"change the settings");
 	return NULL;
 }
 

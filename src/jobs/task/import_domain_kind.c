@@ -55,7 +55,7 @@ static bool pace(void *context, size_t messages)
 	return !run->pace || run->pace(run->pace_context, messages);
 }
 
-static void tell(void *context, struct slice line)
+static void report_finding(void *context, struct slice line)
 {
 	task_add_finding(context, line);
 }
@@ -115,7 +115,7 @@ struct error *task_import_domain_step(struct op *op, struct task_run *run, bool 
 		task_set_cursor(run,
 			slice_printf(&op->arena, "%llu", (unsigned long long)clock_realtime_us()));
 	if (!err && !*ret_more)
-		domain_import_tell(op, run->own, tell, run);
+		domain_import_tell(op, run->own, report_finding, run);
 	return err;
 }
 

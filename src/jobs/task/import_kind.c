@@ -44,7 +44,7 @@ static bool pace(void *context, size_t messages)
 	return !run->pace || run->pace(run->pace_context, messages);
 }
 
-static void tell(void *context, struct slice line)
+static void report_finding(void *context, struct slice line)
 {
 	task_add_finding(context, line);
 }
@@ -97,7 +97,7 @@ struct error *task_import_step(struct op *op, struct task_run *run, bool *ret_mo
 									   : import_order;
 	size_t findings_len = run->findings.len;
 	uint32_t findings_left_out = run->findings_left_out;
-	struct import_report report = {.tell = tell, .context = run};
+	struct import_report report = {.tell = report_finding, .context = run};
 	if (!run->own)
 		TRY(begin(op, run));
 	struct own_import *own = run->own;

@@ -32,7 +32,7 @@ static bool goes_on(void *context)
 	return pace(context, 0);
 }
 
-static void tell(void *context, struct slice line)
+static void report_finding(void *context, struct slice line)
 {
 	task_add_finding(context, line);
 }
@@ -57,7 +57,7 @@ static struct error *act_on_user(
 		.order = order,
 		.room = TASK_FINDINGS_BYTES - run->findings.len,
 		.is_of_domain = !slice_equal(address, run->task->subject)};
-	struct import_report report = {.tell = tell, .context = run};
+	struct import_report report = {.tell = report_finding, .context = run};
 	struct error *err = move_user(op, &request, &report);
 	struct error *relaying = NULL;
 	/* A dry run that stopped at differences has still shown that the old server knows the

@@ -50,7 +50,7 @@ struct error *task_reconcile_is_finished(
 		ret_is, &row);
 }
 
-static void tell(struct op *op, struct task_run *run, struct account_id account,
+static void report_finding(struct op *op, struct task_run *run, struct account_id account,
 	const struct reconcile_report *report)
 {
 	struct account_status facts = {0};
@@ -79,7 +79,7 @@ static struct error *reconcile(struct op *op, struct task_run *run, struct accou
 	run->counts[MERGED_MESSAGES] += report.merged_messages;
 	run->counts[DROPPED_CHANGES] += report.dropped_changes;
 	run->counts[TAKEN_OVER] += report.was_taken_over;
-	tell(op, run, id, &report);
+	report_finding(op, run, id, &report);
 	TRY(task_account_failed(op, run, &account, err, &run->counts[FAILED]));
 	run->counts[ACCOUNTS] += report.is_ours;
 	run->counts[MOVED] += !err && report.was_moved;

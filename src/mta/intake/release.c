@@ -210,7 +210,7 @@ static struct error *failure_of(struct op *op, const struct intake_reply *reply)
 
 /* Returns the error kind for mail that stays in the repository. A refusal becomes ERR_EXISTS. A
  * failure of the server keeps its kind, so that the caller knows to retry. */
-static enum error_kind kind_of_stay(const struct error *cause)
+static enum error_kind release_error_kind(const struct error *cause)
 {
 	bool is_refusal = cause->kind == ERR_INVALID || cause->kind == ERR_DENIED ||
 			  cause->kind == ERR_NOT_FOUND || cause->kind == ERR_LIMIT;
@@ -260,7 +260,7 @@ struct error *release_mail(
 		return repository_delete(op, service->store, stored, 1);
 	if (rest.recipient_count < count)
 		TRY(repository_save_recipients(op, service->store, &rest));
-	return op_fail(op, kind_of_stay(first),
+	return op_fail(op, release_error_kind(first),
 		"the mail stays in the repository for %zu of %zu recipients; " SLICE_FMT ": %s",
 		rest.recipient_count, count, SLICE_ARG(pending[0].address),
 		error_chain(&op->arena, first));
@@ -296,7 +296,7 @@ static struct error *process_again(struct op *op, const struct delivery_service 
 		*ret_result = intake(op, service, &request);
 		err = failure_of(op, ret_result->replies);
 	}
-	return err ? op_fail(op, kind_of_stay(err), "the mail stays in the repository: %s",
+	return err ? op_fail(op, release_error_kind(err), "the mail stays in the repository: %s",
 			     error_chain(&op->arena, err))
 		   : NULL;
 }

@@ -47,7 +47,7 @@ void delivery_prepare(struct delivery_mail *mail, size_t copies)
 		sha256_of(
 			was_stored ? uuid_as_slice(&mail->stored_id) : mail->content, mail->digest);
 	mail->is_shared = copies > 1 && share_min && mail->content.len >= share_min;
-	mail->is_for_many = copies > 1 && many && copies >= many;
+	mail->has_many_recipients = copies > 1 && many && copies >= many;
 }
 
 /* Is this address, whose domain is not local, for the machine itself? A stranger may write only to
@@ -293,7 +293,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		.recipient_parameters = recipient->parameters};
 	struct slice content = with_trace(op, mail, target);
 	const bool is_shared =
-		mail->is_shared || (mail->is_for_many && mail->content.len &&
+		mail->is_shared || (mail->has_many_recipients && mail->content.len &&
 					   !mail_store_keeps_inline(service->store, content.len));
 	if (is_shared)
 		shared_content_renew(&mail->shared);

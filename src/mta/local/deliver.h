@@ -112,7 +112,7 @@ struct delivery_mail {
 	bool is_shared;     /* the content is stored once for all recipients */
 	/* The mail has many recipients, so its content is shared too, unless a copy is small enough
 	 * to be stored inline. */
-	bool is_for_many;
+	bool has_many_recipients;
 	struct shared_content shared;
 };
 

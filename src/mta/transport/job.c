@@ -35,7 +35,7 @@ struct host_failure setback_of_reply(struct op *op, const struct smtp_response *
 /* Might the mail still pass over the other address family, where it was only deferred? IPv4 and
  * IPv6 have different source addresses, and a receiver may refuse only one of them, for example for
  * its lack of a PTR record. Refusals of the recipient (RFC 3463) apply to both. */
-static bool may_pass_otherwise(const struct job *job, const struct job_recipient *recipient,
+static bool may_pass_over_other_family(const struct job *job, const struct job_recipient *recipient,
 	const struct host_failure *result)
 {
 	return result->is_peer_reply && recipient->was_deferred[!job->is_ipv6] &&
@@ -45,7 +45,7 @@ static bool may_pass_otherwise(const struct job *job, const struct job_recipient
 void job_record(struct job *job, struct job_recipient *recipient, const struct host_failure *result)
 {
 	struct transport_recipient *to = recipient->result;
-	if (may_pass_otherwise(job, recipient, result)) {
+	if (may_pass_over_other_family(job, recipient, result)) {
 		recipient->state = RECIPIENT_POSTPONED;
 		return;
 	}

@@ -71,8 +71,8 @@ void sts_cache_free(struct sts_cache *cache)
 }
 
 /* Sets *policy if one is cached and has not expired. Returns whether a fetch for `id` is due. */
-static bool recall(struct op *op, struct sts_cache *cache, struct slice domain, struct slice id,
-	struct sts_policy *policy)
+static bool find_cached(struct op *op, struct sts_cache *cache, struct slice domain,
+	struct slice id, struct sts_policy *policy)
 {
 	AUTO_LOCK(&cache->lock);
 	const struct entry *entry = hash_map_find(&cache->entries, domain);
@@ -146,10 +146,10 @@ struct error *sts_find(struct op *op, struct sts_cache *cache, struct resolver *
 	const char *name = arena_printf(&op->arena, "_mta-sts." SLICE_FMT, SLICE_ARG(domain));
 	struct error *err = dns_lookup(op, resolver, slice_from_cstr(name), DNS_TXT, &answer);
 	bool has_record = !err && sts_parse_records(&answer, &id);
-	bool is_due = recall(op, cache, domain, id, ret_policy);
+	bool is_due = find_cached(op, cache, domain, id, ret_policy);
 	bool is_unreadable = !ret_policy->text.len && !load(op, cache, domain);
 	if (!ret_policy->text.len)
-		is_due = recall(op, cache, domain, id, ret_policy);
+		is_due = find_cached(op, cache, domain, id, ret_policy);
 	if (has_record && is_due) {
 		struct slice text;
 		err = sts_fetch(op, resolver, is_cancelled, domain, &text);

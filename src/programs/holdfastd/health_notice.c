@@ -135,7 +135,7 @@ static void claim_findings(struct op *op, struct health_notice *notice)
 	}
 }
 
-static struct error *recall(struct op *op, struct health_notice *notice)
+static struct error *read_saved_state(struct op *op, struct health_notice *notice)
 {
 	struct slice rest, line;
 	const char *path = data_directory_file(&op->arena, notice->data, TOLD_FILE);
@@ -329,7 +329,7 @@ struct health_notice *health_notice_start(const struct delivery_service *service
 	notice->http = http_client_new(
 		&(struct http_config){.connect_ms = TIMEOUT_MS / 2, .timeout_ms = TIMEOUT_MS});
 	/* If TOLD_FILE cannot be read, the only harm is that the operator is notified again. */
-	struct error *err = recall(&op, notice);
+	struct error *err = read_saved_state(&op, notice);
 	if (err)
 		log_warn(&op, "health-notice-failed", FIELD_ERROR(&op, err));
 	/* The first round is delayed, so that a node which keeps crashing after its start never

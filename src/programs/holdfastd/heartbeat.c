@@ -70,10 +70,10 @@ struct heartbeat {
 	uint64_t ended_us;       /* dated revocations have been read up to this time */
 	struct hash_map ended;   /* kind and account -> time of the last applied request */
 	struct periodic job;
-	bool has_unheard;       /* another live node lacks the bus */
-	bool has_unpolled;      /* the last round could not read an account */
-	atomic_bool has_missed; /* notifications were lost: poll all accounts */
-	struct mutex lock;      /* guards `queue` */
+	bool has_node_without_bus; /* another live node lacks the bus */
+	bool has_unpolled;         /* the last round could not read an account */
+	atomic_bool has_missed;    /* notifications were lost: poll all accounts */
+	struct mutex lock;         /* guards `queue` */
 	struct queue *queue;
 };
 
@@ -187,13 +187,14 @@ static struct error *share_sweep(struct op *op, struct heartbeat *heartbeat)
 	commit_share_sweep(mail_store_commit(heartbeat->store),
 		cluster_settings_share_sweep(op, &heartbeat->node, nodes, count, roster));
 
-	bool has_unheard = false;
+	bool has_node_without_bus = false;
 	uint64_t lag_us;
 	for (size_t i = 0; i < count; i++)
-		has_unheard |= nodes[i].lacks_bus && roster_is_live(roster, nodes[i].id, &lag_us);
-	if (has_unheard != heartbeat->has_unheard)
+		has_node_without_bus |=
+			nodes[i].lacks_bus && roster_is_live(roster, nodes[i].id, &lag_us);
+	if (has_node_without_bus != heartbeat->has_node_without_bus)
 		heartbeat->has_missed = true;
-	heartbeat->has_unheard = has_unheard;
+	heartbeat->has_node_without_bus = has_node_without_bus;
 	return NULL;
 }
 
@@ -383,7 +384,8 @@ static uint64_t poll_interval_ms(const struct heartbeat *heartbeat)
 	 * one that was to make up for lost notifications. */
 	if (!interval_ms)
 		interval_ms = !site_is_alone(mail_store_engine(heartbeat->store)) ||
-					      heartbeat->has_unpolled || heartbeat->has_unheard
+					      heartbeat->has_unpolled ||
+					      heartbeat->has_node_without_bus
 				      ? WARY_POLL_MS
 				      : RARE_POLL_MS;
 	return MAX_OF(interval_ms, app_config.poll_ms);

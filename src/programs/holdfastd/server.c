@@ -251,7 +251,7 @@ struct error *server_check(struct op *op, const struct config *config, bool is_s
 /* Starts a backup at once, which can still save what is readable. */
 static void engine_damaged(void *context)
 {
-	backup_watch_hurry();
+	backup_watch_report_damage();
 }
 
 static void engine_failed(void *context, const char *reason)
@@ -557,7 +557,7 @@ static struct error *open_storage(struct op *op, struct server *server, const st
 		.version = program_version,
 		.engine = storage_engine_name(),
 		.durability = storage_durability(&server->storage),
-		.promises_off = disabled_safeguards_describe,
+		.describe_disabled_safeguards = disabled_safeguards_describe,
 		.describe_filtering = sending_describe_filtering,
 		.has_levels = server->storage.cluster != NULL,
 		.is_ready = is_ready,

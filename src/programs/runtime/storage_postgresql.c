@@ -26,7 +26,7 @@ struct postgresql_storage {
 	bool is_wrong_database;
 };
 
-static struct error *recall(
+static struct error *read_memory_file(
 	struct op *op, const struct data_directory *data, struct postgresql_memory *ret_memory)
 {
 	struct slice line, term, mode = SLICE_NONE, timeline;
@@ -65,7 +65,7 @@ static void restart(void *context, const char *reason)
 static struct error *open_engine(struct op *op, struct storage *storage)
 {
 	struct postgresql_storage *p = storage->postgresql;
-	TRY(recall(op, &p->data, &p->at_start));
+	TRY(read_memory_file(op, &p->data, &p->at_start));
 	return postgresql_engine_open(op, &p->options, p->at_start,
 		(struct postgresql_owner){remember, restart, p}, &storage->engine);
 }

@@ -422,14 +422,14 @@ static struct error *write_page(struct op *op, struct imap_session *session,
 
 /* Returns the messages whose flags this step has reported, as of its snapshot. */
 static void reported_in_step(
-	struct op *op, const struct fetch *fetch, uint32_t from, struct uid_set *ret_told)
+	struct op *op, const struct fetch *fetch, uint32_t from, struct uid_set *ret_findings)
 {
 	struct uid_set step;
 	uid_set_init(&step, &op->arena);
 	if (fetch->next > from)
 		uid_set_add_range(&step, MAX_OF(from, 1), fetch->next - 1);
 	uid_set_intersect(&op->arena, fetch->request.wants_flags ? &fetch->uids : &fetch->seen,
-		&step, ret_told);
+		&step, ret_findings);
 }
 
 static struct error *write_pages(

@@ -64,7 +64,7 @@ struct error *details_read(struct op *op, struct source *source,
 	return NULL;
 }
 
-static void tell(const struct applying *a, struct slice name, const char *what)
+static void report_finding(const struct applying *a, struct slice name, const char *what)
 {
 	import_note(a->op, a->report,
 		a->mode == DETAILS_COMPARE ? IMPORT_DIFFERENCES : IMPORT_FAILED,
@@ -77,7 +77,7 @@ static struct error *tell_if_refused(const struct applying *a, struct slice name
 {
 	if (!err || (err->kind != ERR_INVALID && err->kind != ERR_DENIED && err->kind != ERR_LIMIT))
 		return err;
-	tell(a, name, arena_printf(&a->op->arena, "is not copied: %s", err->message));
+	report_finding(a, name, arena_printf(&a->op->arena, "is not copied: %s", err->message));
 	return NULL;
 }
 
@@ -131,9 +131,9 @@ static struct error *apply_metadata(const struct applying *a, struct mailbox_id 
 		if (is_present)
 			continue;
 		if (a->mode == DETAILS_COMPARE)
-			tell(a, entry.name, "differs");
+			report_finding(a, entry.name, "differs");
 		else if (!is_entry_name(entry.name))
-			tell(a, entry.name, "is not copied: its name is invalid");
+			report_finding(a, entry.name, "is not copied: its name is invalid");
 		else if (a->mode != DETAILS_CHECK)
 			TRY(tell_if_refused(a, entry.name, change_entry(a, entry)));
 	}

@@ -41,7 +41,8 @@ static unsigned rights_of(struct slice given, bool has_new_rights)
 	return rights;
 }
 
-static void tell(const struct merge *m, enum import_count what, struct slice name, const char *text)
+static void report_finding(
+	const struct merge *m, enum import_count what, struct slice name, const char *text)
 {
 	import_note(m->op, m->report, what, SLICE_FMT ": the ACL entry of " SLICE_FMT " %s",
 		SLICE_ARG(m->details->name), SLICE_ARG(slice_range(name, 0, 320)), text);
@@ -52,7 +53,7 @@ static struct error *tell_if_refused(const struct merge *m, struct slice name, s
 {
 	if (!err || (err->kind != ERR_INVALID && err->kind != ERR_DENIED && err->kind != ERR_LIMIT))
 		return err;
-	tell(m, m->fault, name,
+	report_finding(m, m->fault, name,
 		arena_printf(&m->op->arena, "%s: %s",
 			m->fault == IMPORT_FAILED ? "is not copied" : "differs", err->message));
 	return NULL;
@@ -136,7 +137,7 @@ static bool tell_differences(const struct merge *m, const char *text)
 		const struct grant *one = &m->grants[i];
 		if (one->here & RIGHT_WHOLE_ACCOUNT ? one->there & ~one->here
 						    : one->there != (one->here & RIGHTS_ALL)) {
-			tell(m, IMPORT_DIFFERENCES, one->old_name, text);
+			report_finding(m, IMPORT_DIFFERENCES, one->old_name, text);
 			differs = true;
 		}
 	}
@@ -157,11 +158,11 @@ static struct error *apply_grant(
 	const struct merge *m, struct mailbox_id folder, struct grant *grant, unsigned before)
 {
 	const unsigned added = grant->there & ~before & ~grant->here;
-	const bool is_for_many =
+	const bool has_many_recipients =
 		!grant->entry.is_negative &&
 		(ID_IS_NIL(grant->entry.account) || acl_is_group(grant->entry.account));
 	struct error *err =
-		added && is_for_many && m->lacks_denial
+		added && has_many_recipients && m->lacks_denial
 			? op_fail(m->op, ERR_INVALID,
 				  "it may include a user whose negative entry is not copied")
 			: change(m, folder, grant, ACL_ADD, added);

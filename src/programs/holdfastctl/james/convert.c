@@ -13,8 +13,8 @@ static void convert_listeners(struct draft *d, struct element *root)
 		mark_used(listener);
 		if (strcmp(class, "RspamdListener") == 0 && convert_rspamd_listener(d, listener))
 			continue;
-		draft_note(d, FINDING_LEFT, listener, "the listener %s is not translated%s", class,
-			equivalent_hint(d, class));
+		draft_note(d, FINDING_UNTRANSLATED, listener, "the listener %s is not translated%s",
+			class, equivalent_hint(d, class));
 	}
 }
 
@@ -24,7 +24,7 @@ static void convert_dns(struct draft *d, struct element *root)
 	report_as_not_copied(d, root,
 		"autodiscover authoritative maxcachesize negativeCacheTTL singleIPperMX verbose");
 	if (element_child(element_child(root, "servers"), "server"))
-		draft_note(d, FINDING_LEFT, root,
+		draft_note(d, FINDING_UNTRANSLATED, root,
 			"the name servers are not copied; set dns.resolvers if they pass DNSSEC "
 			"on");
 }
@@ -34,7 +34,7 @@ static void convert_mappings(struct draft *d, struct element *root)
 	take_all(root, "@class");
 	report_as_not_copied(d, root, "mappingLimit");
 	if (!take_flag(d, root, "recursiveMapping", true))
-		draft_note(d, FINDING_LEFT, root, "mappings are always recursive here");
+		draft_note(d, FINDING_UNTRANSLATED, root, "mappings are always recursive here");
 }
 
 /* Converts the folder separator in jvm.properties. Of that file's other keys, only those that start
@@ -47,7 +47,7 @@ static void convert_separator(struct draft *d, struct element *jvm)
 	d->separator = is_dot ? '.' : is_slash ? '/' : '\0';
 	draft_set(d, at, "imap.separator", is_dot ? "dot" : "slash");
 	if (!d->separator)
-		draft_note(d, FINDING_LEFT, at,
+		draft_note(d, FINDING_UNTRANSLATED, at,
 			DELIMITER_KEY " is neither dot nor slash, so clients and Sieve scripts get "
 				      "slashes in folder names");
 	else if (!element_child(jvm, DELIMITER_KEY))

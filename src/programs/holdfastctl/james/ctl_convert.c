@@ -82,13 +82,13 @@ static struct error *read_folder(struct draft *d, const char *folder, struct tre
 		else if (is_one_of(stem, FOREIGN_FILES))
 			foreign = foreign ? draft_text(d, "%s, %s", foreign, name) : name;
 		else
-			draft_note(d, FINDING_LEFT, &(struct element){name},
+			draft_note(d, FINDING_UNTRANSLATED, &(struct element){name},
 				"this file is not read; see james-manual.md in the reference");
 	}
 	if (!tree_named(trees, "mailetcontainer"))
 		return op_fail(d->op, ERR_INVALID, "%s has no mailetcontainer.xml", folder);
 	if (!tree_named(trees, "smtpserver"))
-		draft_note(d, FINDING_LEFT, &(struct element){"smtpserver.xml"},
+		draft_note(d, FINDING_UNTRANSLATED, &(struct element){"smtpserver.xml"},
 			"this file is missing, so the draft receives no mail");
 	if (foreign)
 		draft_note(d, FINDING_NEXT, &(struct element){"conf"},

@@ -51,14 +51,15 @@ static void convert_bounce_text(struct draft *d, struct element *mailet)
 		path = draft_file(d, "templates.yaml", yaml);
 	draft_set(d, mailet, "templates.file", path);
 	if (!path)
-		draft_note(d, FINDING_LEFT, mailet,
+		draft_note(d, FINDING_UNTRANSLATED, mailet,
 			"this wording of DSNBounce is left out; only the first one for failed mail "
 			"becomes the template, if it fits");
 }
 
 static void note_clients(struct pipeline *p)
 {
-	draft_note(p->d, draft_get(p->d, "outbound.networks") ? FINDING_DIFFERS : FINDING_LEFT,
+	draft_note(p->d,
+		draft_get(p->d, "outbound.networks") ? FINDING_DIFFERS : FINDING_UNTRANSLATED,
 		p->processors,
 		"a matcher on the client's network grants no relaying here; a client without a "
 		"login must be in outbound.networks");

@@ -90,7 +90,7 @@ void draft_set(struct draft *d, const struct element *at, const char *setting, c
 		*ARENA_PUSH(&d->op->arena, d->settings, d->setting_count) =
 			(struct draft_entry){setting, value};
 	else if (strcmp(old, value) != 0)
-		draft_note(d, FINDING_LEFT, at,
+		draft_note(d, FINDING_UNTRANSLATED, at,
 			"%s is one setting for the whole server, and keeps the first value",
 			setting);
 }
@@ -160,7 +160,7 @@ static const char *interpolate(struct draft *d, const struct element *element)
 				value = otherwise + 2;
 		}
 		if (!value || strstr(value, "${")) {
-			draft_note(d, FINDING_LEFT, element, "%s has a ${variable}: %s",
+			draft_note(d, FINDING_UNTRANSLATED, element, "%s has a ${variable}: %s",
 				element->name,
 				is_variable ? "set it as for James, and use --environment"
 					    : "write its value instead");
@@ -187,7 +187,7 @@ bool take_flag(struct draft *d, struct element *parent, const char *name, bool f
 {
 	const char *text = take(d, parent, name, fallback ? "true" : "false");
 	if (strcasecmp(text, "true") != 0 && strcasecmp(text, "false") != 0) {
-		draft_note(d, FINDING_LEFT, element_child(parent, name),
+		draft_note(d, FINDING_UNTRANSLATED, element_child(parent, name),
 			"%s is neither true nor false", name);
 		d->unreadable++;
 	}
@@ -237,7 +237,7 @@ void note_unused(struct draft *d, const struct element *parent)
 		if (child->is_used)
 			note_unused(d, child);
 		else
-			draft_note(d, FINDING_LEFT, child, "%s in %s is not translated",
+			draft_note(d, FINDING_UNTRANSLATED, child, "%s in %s is not translated",
 				child->name, parent->name);
 	}
 }

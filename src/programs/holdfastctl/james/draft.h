@@ -6,9 +6,9 @@
 #include "programs/holdfastctl/james/xml_tree.h"
 
 enum finding_kind {
-	FINDING_LEFT,    /* not translated */
-	FINDING_DIFFERS, /* translated, with a difference that neither loses nor relays mail */
-	FINDING_NEXT,    /* something that the operator must do to complete the draft */
+	FINDING_UNTRANSLATED, /* not translated */
+	FINDING_DIFFERS,      /* translated, with a difference that neither loses nor relays mail */
+	FINDING_NEXT,         /* something that the operator must do to complete the draft */
 };
 
 struct finding {

@@ -200,7 +200,7 @@ static void check_bounce_processor(struct call *c, const char *name)
 		{
 			const char *class = james_class(take(c->d, mailet, "@class", ""));
 			if (!is_one_of(class, "DSNBounce MetricsMailet"))
-				draft_note(c->d, FINDING_LEFT, mailet,
+				draft_note(c->d, FINDING_UNTRANSLATED, mailet,
 					"%s handles failed mail; write a rule at the stage result",
 					class);
 		}
@@ -262,7 +262,7 @@ static struct effect rate_limit(struct call *c)
 								     : "recipient";
 	take_all(c->at, "keyPrefix precision rateLimiterTimeout totalSize");
 	if (element_child(c->at, "totalSize"))
-		draft_note(c->d, FINDING_LEFT, c->at,
+		draft_note(c->d, FINDING_UNTRANSLATED, c->at,
 			"totalSize is left out; limit the recipients and the size instead");
 	for (size_t i = 0; i < ARRAY_SIZE(limits); i++) {
 		const char *value = take(c->d, c->at, limits[i][0], NULL);
@@ -309,7 +309,7 @@ static struct effect remove_header(struct call *c)
 {
 	const char *names = required(c, "name"), *list = NULL;
 	if (strpbrk(names, " \t\n"))
-		return (struct effect){EFFECT_LEFT,
+		return (struct effect){EFFECT_UNTRANSLATED,
 			.problem = "James ignores a name with a space around it; remove the space"};
 	for (const char *name; (name = next_word(c->d, &names, ","));) {
 		name_list_add(c->d, &c->path->fields, name);
@@ -374,7 +374,8 @@ static struct effect priority(struct call *c)
 {
 	const char *value = required(c, "priority");
 	if (!ascii_is_digit(value[0]) || value[1])
-		return (struct effect){EFFECT_LEFT, .problem = "the priority is not from 0 to 9"};
+		return (struct effect){
+			EFFECT_UNTRANSLATED, .problem = "the priority is not from 0 to 9"};
 	return (struct effect){EFFECT_EDIT, draft_text(c->d, "{priority: %d}", value[0] - '5')};
 }
 
@@ -449,7 +450,7 @@ static struct effect dkim_sign(struct call *c)
 	if (!domain || !selector || !strstr(key, "PRIVATE KEY-----") || strstr(key, "ENCRYPTED") ||
 		!draft_file(c->d, draft_text(c->d, "dkim/%s/%s.private", domain, selector),
 			arena_cstr(&c->d->op->arena, buf_as_slice(&pem))))
-		return (struct effect){EFFECT_LEFT,
+		return (struct effect){EFFECT_UNTRANSLATED,
 			.problem = "only an unencrypted privateKey with d= and s= is copied; use "
 				   "`holdfastctl dkim import`"};
 	draft_note(c->d, FINDING_NEXT, c->at,
@@ -505,7 +506,7 @@ static struct effect checked(struct call *c, struct effect effect, size_t unread
 	const struct element *unused = first_unused(c->at);
 	if (effect.problem || (!unused && c->d->unreadable == unreadable))
 		return effect;
-	return (struct effect){effect.kind == EFFECT_EDIT ? EFFECT_LEFT : EFFECT_UNKNOWN,
+	return (struct effect){effect.kind == EFFECT_EDIT ? EFFECT_UNTRANSLATED : EFFECT_UNKNOWN,
 		.problem = unused ? draft_text(c->d, "its parameter %s is not known", unused->name)
 				  : "a parameter is missing or cannot be read"};
 }
@@ -522,8 +523,9 @@ struct effect translate_mailet(struct pipeline *p, struct element *mailet, struc
 		(strcmp(c.class, "StripAttachment") == 0 && !element_child(mailet, "remove"));
 	if (!passes)
 		name_list_add(p->d, &path->fields, "*");
-	return (struct effect){
-		passes || is_one_of(c.class, PASSING_WITH_CHANGES) ? EFFECT_LEFT : EFFECT_UNKNOWN,
+	return (struct effect){passes || is_one_of(c.class, PASSING_WITH_CHANGES)
+				       ? EFFECT_UNTRANSLATED
+				       : EFFECT_UNKNOWN,
 		.problem = draft_text(
 			p->d, "it has no translation%s", equivalent_hint(p->d, c.class))};
 }

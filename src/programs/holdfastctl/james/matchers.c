@@ -119,7 +119,7 @@ static struct predicate address(struct match *m)
 			patterns = draft_text(m->d, "{matches: %s, case_sensitive: yes}", list);
 	} else {
 		patterns = list_of(m, SPACES, is_domain ? "*@" : "", "");
-		const char *known = m->path->outlook ? m->path->outlook->address : NULL;
+		const char *known = m->path->trial ? m->path->trial->address : NULL;
 		if (patterns && known && !is_sender)
 			return constant(strcasestr(patterns,
 				is_domain ? draft_text(m->d, "\"*%s\"", strchr(known, '@'))
@@ -199,7 +199,7 @@ static struct predicate over_smtp(struct match *m, const char *condition, unsign
 {
 	const bool is_apart = m->p->knows_jmap;
 	return in_cases(draft_text(m->d, "{%s%s}", condition, is_apart ? ", jmap: no" : ""),
-		m->path->outlook ? 0 : cases | (is_apart ? 0 : BY_JMAP));
+		m->path->trial ? 0 : cases | (is_apart ? 0 : BY_JMAP));
 }
 
 static struct predicate has_login(struct match *m)
@@ -226,7 +226,7 @@ static struct predicate may_relay(struct match *m)
 
 static struct predicate by_jmap(struct match *m)
 {
-	return in_cases("{jmap: yes}", m->path->outlook ? 0 : BY_JMAP);
+	return in_cases("{jmap: yes}", m->path->trial ? 0 : BY_JMAP);
 }
 
 static struct predicate by_mailet(struct match *m)

@@ -72,7 +72,7 @@ static const char *refusal(struct pipeline *p, const char *condition, const char
 static void write_rule(struct pipeline *p, const struct step *s, const struct path *path,
 	const char *condition, const char *actions, bool is_lacking)
 {
-	if (path->outlook)
+	if (path->trial)
 		return;
 	const char *mark = is_lacking ? "# " : "";
 	const char *all = both(p, both(p, path->guard, condition), is_lacking ? "MATCHER" : NULL);
@@ -94,22 +94,23 @@ static void write_rule(struct pipeline *p, const struct step *s, const struct pa
 static void defer(struct pipeline *p, const struct step *s, const struct path *path,
 	const char *condition, const char *problem)
 {
-	if (path->outlook)
-		path->outlook->may_stop = true;
-	draft_note(p->d, FINDING_LEFT, s->mailet, "%s defers its mail: %s", s->class, problem);
+	if (path->trial)
+		path->trial->may_stop = true;
+	draft_note(
+		p->d, FINDING_UNTRANSLATED, s->mailet, "%s defers its mail: %s", s->class, problem);
 	write_rule(p, s, path, condition, DEFER, false);
 }
 
 /* ---- Mail that James makes ---- */
 
-static struct outlook foresee(struct pipeline *p, unsigned cases, const char *address)
+static struct trial trial_walk(struct pipeline *p, unsigned cases, const char *address)
 {
-	struct outlook outlook = {address};
+	struct trial trial = {address};
 	p->d->is_trial = true;
 	walk(p, find_processor(p, "root"),
-		(struct path){cases & BY_NETWORK, .is_own = true, .outlook = &outlook});
+		(struct path){cases & BY_NETWORK, .is_own = true, .trial = &trial});
 	p->d->is_trial = false;
-	return outlook;
+	return trial;
 }
 
 /* Returns true if James would deliver a forwarded copy to each of the addresses. James runs such a
@@ -118,7 +119,7 @@ static struct outlook foresee(struct pipeline *p, unsigned cases, const char *ad
 static bool copies_arrive(struct pipeline *p, const char *addresses)
 {
 	for (const char *address; (address = next_word(p->d, &addresses, ","));)
-		if (foresee(p, TO_LOCAL | TO_OUTSIDE, address).may_stop)
+		if (trial_walk(p, TO_LOCAL | TO_OUTSIDE, address).may_stop)
 			return false;
 	return true;
 }
@@ -149,10 +150,10 @@ static void deliver(struct pipeline *p, struct step *s, const struct path *path)
 				 : "an outside recipient has no mailbox, if one matches");
 	if (!(cases & fitting))
 		return;
-	if (is_relay && path->outlook) {
+	if (is_relay && path->trial) {
 		if (!path->guard && !text)
-			path->outlook->route = s->effect.target;
-		path->outlook->may_stop |=
+			path->trial->route = s->effect.target;
+		path->trial->may_stop |=
 			!p->route_count || strcmp(p->routes[0], s->effect.target) != 0;
 	} else if (is_relay) {
 		s->effect.actions = route_action(p, s->effect.target);
@@ -226,7 +227,7 @@ static bool is_hop_limit(struct pipeline *p, const struct step *s, const struct 
 		limit > 10000 || (!path->is_own && (path->guard || path->cases != ALL_CASES)))
 		return false;
 	if (path->is_own)
-		return path->outlook || draft_get(p->d, "smtp.max_hops");
+		return path->trial || draft_get(p->d, "smtp.max_hops");
 	s->mailet->is_reached = true;
 	draft_set(p->d, s->mailet, "smtp.max_hops", draft_text(p->d, "%u", limit - 1));
 	draft_note(p->d, FINDING_DIFFERS, s->mailet,
@@ -251,12 +252,12 @@ static void review(struct pipeline *p, struct step *s, const struct path *path)
 	problem = effect->actions ? refusal(p, NULL, effect->actions) : NULL;
 	if (!problem && effect->target &&
 		(effect->kind == EFFECT_COPY || effect->kind == EFFECT_FINAL) &&
-		(path->outlook || !copies_arrive(p, effect->target)))
+		(path->trial || !copies_arrive(p, effect->target)))
 		problem = "James runs the copy through the pipeline again, where it may be stopped";
 	if (problem)
-		*effect =
-			(struct effect){effect->kind == EFFECT_EDIT ? EFFECT_LEFT : EFFECT_UNKNOWN,
-				.problem = problem};
+		*effect = (struct effect){
+			effect->kind == EFFECT_EDIT ? EFFECT_UNTRANSLATED : EFFECT_UNKNOWN,
+			.problem = problem};
 }
 
 static void note_step(struct pipeline *p, const struct step *s, const struct path *path)
@@ -266,9 +267,10 @@ static void note_step(struct pipeline *p, const struct step *s, const struct pat
 	if (effect->kind == EFFECT_UNKNOWN || (problem && effect->kind > EFFECT_EDIT))
 		defer(p, s, path, s->condition.text, problem);
 	else if (problem && effect->kind != EFFECT_BUILT_IN)
-		draft_note(p->d, FINDING_LEFT, s->mailet, "%s is left out: %s", s->class, problem);
+		draft_note(p->d, FINDING_UNTRANSLATED, s->mailet, "%s is left out: %s", s->class,
+			problem);
 	if (effect->problem && s->condition.problem)
-		draft_note(p->d, FINDING_LEFT, s->mailet, "%s", s->condition.problem);
+		draft_note(p->d, FINDING_UNTRANSLATED, s->mailet, "%s", s->condition.problem);
 	if (effect->difference)
 		draft_note(
 			p->d, FINDING_DIFFERS, s->mailet, "%s: %s", s->class, effect->difference);
@@ -277,7 +279,7 @@ static void note_step(struct pipeline *p, const struct step *s, const struct pat
 	if (effect->kind == EFFECT_BUILT_IN && !effect->difference &&
 		is_one_of(s->class, "Sieve VacationMailet") &&
 		path->cases & TO_LOCAL & ~s->condition.must)
-		draft_note(p->d, FINDING_LEFT, s->mailet,
+		draft_note(p->d, FINDING_UNTRANSLATED, s->mailet,
 			"%s runs for all local mail here, whatever the matcher", s->class);
 }
 
@@ -304,7 +306,7 @@ static void take_step(struct pipeline *p, struct step *s, struct path *path)
 	s->condition = translate_matcher(p, s->processor, s->mailet, path);
 	if (!(path->cases & s->condition.may))
 		return;
-	s->mailet->is_reached |= !path->outlook;
+	s->mailet->is_reached |= !path->trial;
 	path->is_split |= s->condition.splits;
 	s->effect = translate_mailet(p, s->mailet, path);
 	if (s->effect.kind == EFFECT_EDIT && is_repeated(p, s, path))
@@ -317,7 +319,7 @@ static void take_step(struct pipeline *p, struct step *s, struct path *path)
 	note_step(p, s, path);
 	switch (s->effect.kind) {
 	case EFFECT_UNKNOWN:
-	case EFFECT_LEFT:
+	case EFFECT_UNTRANSLATED:
 	case EFFECT_BUILT_IN:
 		return;
 	case EFFECT_REWRITE:
@@ -329,8 +331,8 @@ static void take_step(struct pipeline *p, struct step *s, struct path *path)
 		write_rule(p, s, path, s->condition.text, s->effect.actions, s->condition.problem);
 		return;
 	case EFFECT_FINAL:
-		if (path->outlook)
-			path->outlook->may_stop = true;
+		if (path->trial)
+			path->trial->may_stop = true;
 		write_rule(p, s, path, s->condition.text, s->effect.actions, s->condition.problem);
 		break;
 	case EFFECT_DELIVER:
@@ -350,7 +352,7 @@ static void walk(struct pipeline *p, struct element *processor, struct path path
 		return;
 	const struct name_list entered = {take(p->d, processor, "@state", ""), path.processors};
 	path.processors = &entered;
-	processor->is_reached |= !path.outlook;
+	processor->is_reached |= !path.trial;
 	EACH_CHILD(mailet, processor, "mailet")
 	{
 		p->steps++;
@@ -362,8 +364,8 @@ static void walk(struct pipeline *p, struct element *processor, struct path path
 	}
 	if (!path.cases)
 		return;
-	if (path.outlook)
-		path.outlook->may_stop = true;
+	if (path.trial)
+		path.trial->may_stop = true;
 	draft_note(p->d, FINDING_DIFFERS, processor,
 		"James drops mail at the end of %s; the repository unrouted keeps it",
 		entered.name);
@@ -386,7 +388,7 @@ static void note_unreached(struct pipeline *p)
 		{
 			const char *class = james_class(take(p->d, mailet, "@class", ""));
 			if (!mailet->is_reached && !is_one_of(class, ERROR_HANDLERS))
-				draft_note(p->d, FINDING_LEFT, mailet,
+				draft_note(p->d, FINDING_UNTRANSLATED, mailet,
 					"%s is left out: no accepted mail comes to it", class);
 		}
 		take_all(processor, "@enableJmx mailet matcher");
@@ -395,12 +397,12 @@ static void note_unreached(struct pipeline *p)
 
 /* Sets outbound.hold if James may stop or reroute its own bounces, notices and Sieve redirects. In
  * Holdfast, such mail passes only the rules of the stage `send`. */
-static void guard_own_mail(struct pipeline *p, const struct outlook *own)
+static void guard_own_mail(struct pipeline *p, const struct trial *own)
 {
 	if (own->route && !own->may_stop)
 		return;
 	draft_set(p->d, p->processors, "outbound.hold", "yes");
-	draft_note(p->d, FINDING_LEFT, p->processors,
+	draft_note(p->d, FINDING_UNTRANSLATED, p->processors,
 		"James may stop or route its own bounces, notices and Sieve redirects, which pass "
 		"no rule of the stage data here, so outbound.hold is set; write rules at the stage "
 		"send if you need them");
@@ -449,16 +451,16 @@ struct error *convert_pipeline(struct draft *d, struct element *container)
 	p.knows_logins = has_matcher(p.processors, "SMTPAuthSuccessful");
 	p.knows_jmap = has_matcher(p.processors, "SentByJmap");
 	p.knows_own_mail = has_matcher(p.processors, "SentByMailet");
-	struct outlook own = foresee(&p, TO_OUTSIDE, NULL);
+	struct trial own = trial_walk(&p, TO_OUTSIDE, NULL);
 	if (own.route)
 		route_action(&p, own.route);
-	own = foresee(&p, TO_OUTSIDE, NULL);
+	own = trial_walk(&p, TO_OUTSIDE, NULL);
 	walk(&p, root, (struct path){ALL_CASES});
 	if (is_exhausted(&p))
 		return op_fail(d->op, ERR_INVALID,
 			"the flattened pipeline exceeds the limits of a rules file");
 	if (!p.has_mappings)
-		draft_note(d, FINDING_LEFT, root,
+		draft_note(d, FINDING_UNTRANSLATED, root,
 			"James applies no mappings here, and Holdfast always does");
 	p.rules.len = p.needed;
 	guard_own_mail(&p, &own);

@@ -28,7 +28,7 @@ static inline void name_list_add(struct draft *d, const struct name_list **list,
 }
 
 /* The result of a trial walk: what may happen to a mail that James itself makes. */
-struct outlook {
+struct trial {
 	const char *address; /* its recipient; NULL: any */
 	bool may_stop;       /* it may end up elsewhere than in a mailbox or on the default route */
 	const char *route;   /* its route if no matcher selects it; may be NULL */
@@ -46,7 +46,7 @@ struct path {
 	const struct name_list *changes;    /* changes that the first pass may have made */
 	const struct name_list *processors; /* processors that the mail has entered */
 	/* Set for a trial walk, which follows James's own mail and writes no rules. */
-	struct outlook *outlook;
+	struct trial *trial;
 };
 
 struct predicate {
@@ -63,12 +63,12 @@ struct predicate {
 
 struct effect {
 	enum {
-		EFFECT_UNKNOWN,  /* the mailet may do anything to the mail */
-		EFFECT_LEFT,     /* not translated, but the mail goes on */
-		EFFECT_BUILT_IN, /* no rule is needed */
-		EFFECT_EDIT,     /* changes the mail, but not where it goes */
-		EFFECT_MARK,     /* sets an attribute, which a later matcher may test */
-		EFFECT_COPY,     /* sends a copy elsewhere, and the mail goes on */
+		EFFECT_UNKNOWN,      /* the mailet may do anything to the mail */
+		EFFECT_UNTRANSLATED, /* not translated, but the mail goes on */
+		EFFECT_BUILT_IN,     /* no rule is needed */
+		EFFECT_EDIT,         /* changes the mail, but not where it goes */
+		EFFECT_MARK,         /* sets an attribute, which a later matcher may test */
+		EFFECT_COPY,         /* sends a copy elsewhere, and the mail goes on */
 		EFFECT_FINAL,
 		EFFECT_DELIVER,
 		EFFECT_RELAY,

@@ -44,7 +44,7 @@ static const char *shell_word(struct draft *d, const char *text)
 static void explain_keystore(struct draft *d, struct element *tls)
 {
 	const char *path = path_of(d, take(d, tls, "keystore", NULL));
-	draft_note(d, FINDING_LEFT, tls,
+	draft_note(d, FINDING_UNTRANSLATED, tls,
 		"a Java keystore is not read; the next steps have the commands for it");
 	draft_note(d, FINDING_NEXT, &(struct element){"holdfast.conf"},
 		"turn the keystore into PEM files, and give its secret for each password: `cd %s "
@@ -63,7 +63,7 @@ static void convert_certificate(struct draft *d, struct element *tls)
 	if (element_child(tls, "keystore")) {
 		explain_keystore(d, tls);
 	} else if (!key || !certificate || element_child(tls, "secret")) {
-		draft_note(d, FINDING_LEFT, tls,
+		draft_note(d, FINDING_UNTRANSLATED, tls,
 			"the PEM files cannot be read here, or the key has a password; set "
 			"tls.certificate and tls.key");
 	} else {
@@ -83,7 +83,7 @@ static void convert_hooks(struct draft *d, struct element *chain)
 			continue;
 		mark_used(handler);
 		draft_set(d, handler, "outbound.hold", "yes");
-		draft_note(d, FINDING_LEFT, handler,
+		draft_note(d, FINDING_UNTRANSLATED, handler,
 			"the hook %s is not translated, and may refuse mail, so outbound.hold is "
 			"set%s",
 			class, equivalent_hint(d, class));
@@ -97,7 +97,8 @@ static bool verifies_identity(struct draft *d, struct element *server, const cha
 	for (char *c = value; *c; c++)
 		*c = ascii_lower(*c);
 	if (!is_one_of(value, "true strict relaxed false disabled"))
-		draft_note(d, FINDING_LEFT, server, "the value of verifyIdentity is not known");
+		draft_note(d, FINDING_UNTRANSLATED, server,
+			"the value of verifyIdentity is not known");
 	return is_one_of(value, values);
 }
 
@@ -112,7 +113,7 @@ static void note_absent_checks(struct draft *d, struct element *server)
 			!strcmp(james_class(take(d, handler, "@class", "")), "ValidRcptHandler");
 	}
 	if (!checks_recipients)
-		draft_note(d, FINDING_LEFT, server,
+		draft_note(d, FINDING_UNTRANSLATED, server,
 			"without ValidRcptHandler, James's pipeline also gets mail for local "
 			"addresses "
 			"that have no user, which is refused here; make each address that a "
@@ -150,7 +151,7 @@ static void convert_networks(struct draft *d, struct element *root)
 					      ? "differs between the listeners"
 					      : NULL;
 		if (problem)
-			draft_note(d, FINDING_LEFT, server,
+			draft_note(d, FINDING_UNTRANSLATED, server,
 				"authorizedAddresses %s, so outbound.networks is empty", problem);
 		is_sound &= !problem;
 		common = list;
@@ -174,7 +175,8 @@ static void convert_size(struct draft *d, struct element *server)
 		draft_note(d, FINDING_DIFFERS, &(struct element){server->file},
 			"James has no size limit; smtp.max_message is 50 MiB by default");
 	else if (kib < 64 || kib > 2 << 20)
-		draft_note(d, FINDING_LEFT, server, "maxmessagesize is not between 64K and 2G");
+		draft_note(d, FINDING_UNTRANSLATED, server,
+			"maxmessagesize is not between 64K and 2G");
 	else
 		draft_set(d, server, "smtp.max_message",
 			draft_text(d, "%llu KiB", (unsigned long long)kib));
@@ -201,7 +203,7 @@ static const char *smtp_setting(
 			"authorizedAddresses",
 			address);
 	else if (has_login)
-		draft_note(d, FINDING_LEFT, server,
+		draft_note(d, FINDING_UNTRANSLATED, server,
 			"%s receives mail and takes no logins; users need submission.listen",
 			address);
 	return is_tls          ? "submission.listen_tls"
@@ -239,7 +241,8 @@ static void convert_server(struct draft *d, struct element *server, const char *
 		: d->unreadable != unreadable || !*addresses ? "its address or its TLS is not known"
 							     : NULL;
 	if (problem) {
-		draft_note(d, FINDING_LEFT, server, "this listener is left out: %s", problem);
+		draft_note(
+			d, FINDING_UNTRANSLATED, server, "this listener is left out: %s", problem);
 		mark_used(server);
 		return;
 	}
@@ -247,7 +250,8 @@ static void convert_server(struct draft *d, struct element *server, const char *
 	bool receives = false;
 	for (const char *address; (address = next_word(d, &addresses, ",;"));) {
 		if (!is_socket_address(d, address)) {
-			draft_note(d, FINDING_LEFT, server, "bind %s is not IPV4:PORT", address);
+			draft_note(d, FINDING_UNTRANSLATED, server, "bind %s is not IPV4:PORT",
+				address);
 			continue;
 		}
 		const char *setting =
@@ -279,7 +283,8 @@ static void convert_server(struct draft *d, struct element *server, const char *
 	for (const char *names = "connectionLimit connectionLimitPerIP", *name;
 		(name = next_word(d, &names, " "));)
 		if (strcmp(take(d, server, name, "0"), "0") != 0)
-			draft_note(d, FINDING_LEFT, server, "%s: see the settings of net", name);
+			draft_note(d, FINDING_UNTRANSLATED, server, "%s: see the settings of net",
+				name);
 	convert_hooks(d, element_child(server, "handlerchain"));
 	take_all(tls, "keystore keystoreType secret provider algorithm privateKey certificates");
 	report_as_not_copied(d, server, TUNING);

@@ -32,7 +32,7 @@ static void convert_ldap(struct draft *d, struct element *at, bool has_domains)
 				 "ldap.address_attribute, and their logins in ldap.login_attributes"
 			       : NULL;
 	if (problem) {
-		draft_note(d, FINDING_LEFT, at, "LDAP is left out: %s", problem);
+		draft_note(d, FINDING_UNTRANSLATED, at, "LDAP is left out: %s", problem);
 		mark_used(at);
 		return;
 	}
@@ -63,8 +63,8 @@ static void convert_ldap(struct draft *d, struct element *at, bool has_domains)
 			"the server has it");
 	}
 	if (take_flag(d, at, "@trustAllCerts", false) && has_tls)
-		draft_note(
-			d, FINDING_LEFT, at, "certificates are always verified; set ldap.ca_file");
+		draft_note(d, FINDING_UNTRANSLATED, at,
+			"certificates are always verified; set ldap.ca_file");
 	draft_note(d, FINDING_NEXT, at,
 		"LDAP groups are off, as in James; set ldap.group_filter before a rule tests one");
 	draft_note(d, FINDING_NEXT, at, "for Active Directory, set ldap.preset");
@@ -78,7 +78,7 @@ static void add_administrator(struct draft *d, const struct element *at, const c
 	if (strchr(name, '@'))
 		draft_append(d, "auth.administrators", name);
 	else if (*name)
-		draft_note(d, FINDING_LEFT, at,
+		draft_note(d, FINDING_UNTRANSLATED, at,
 			"name the administrator's address in auth.administrators");
 }
 

@@ -141,7 +141,7 @@ static struct error *finish(struct op *op, const struct restore_request *request
 }
 
 struct error *ctl_restore(struct op *op, const struct restore_request *request,
-	const struct file_watch *watch, json_t **ret_told)
+	const struct file_watch *watch, json_t **ret_findings)
 {
 	struct backup_manifest manifest;
 	struct offline offline;
@@ -164,10 +164,10 @@ struct error *ctl_restore(struct op *op, const struct restore_request *request,
 			directory, directory);
 	if (err)
 		return op_wrap(op, err, "%s was restored, and cannot be checked", directory);
-	*ret_told = check_json(&manifest, &check);
+	*ret_findings = check_json(&manifest, &check);
 	json_object_set_new(
-		*ret_told, "accounts_renewed", json_integer((json_int_t)offline.renewed));
-	json_object_set(*ret_told, REVIEW_FIELD, review);
+		*ret_findings, "accounts_renewed", json_integer((json_int_t)offline.renewed));
+	json_object_set(*ret_findings, REVIEW_FIELD, review);
 	if (is_whole(&check))
 		return NULL;
 	return op_fail(op, ERR_CORRUPT, "%s was restored, but some messages failed verification",

@@ -13,7 +13,7 @@ struct restore_request {
 };
 
 /* Restores a backup, renews UIDVALIDITY, and verifies every message against its summary, its
- * content and the counts. *ret_told gets the findings, even after an error, and the caller releases
- * it. ERR_CORRUPT: something is damaged. */
+ * content and the counts. *ret_findings gets the findings, even after an error, and the caller
+ * releases it. ERR_CORRUPT: something is damaged. */
 MUST_CHECK struct error *ctl_restore(struct op *op, const struct restore_request *request,
-	const struct file_watch *watch, json_t **ret_told);
+	const struct file_watch *watch, json_t **ret_findings);

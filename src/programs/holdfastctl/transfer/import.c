@@ -413,7 +413,7 @@ static void delay_signal(int number)
 /* Sends the batch, and records it in the manifest. A signal ends the command only after that, or
  * else the next run would import the batch's messages again if they have moved at the source. A
  * second signal ends the command at once, in case the server hangs. */
-static struct error *add_waiting(struct op *op, struct import *import)
+static struct error *send_waiting(struct op *op, struct import *import)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
 	const struct sigaction delaying = {
@@ -448,7 +448,7 @@ static struct error *add(struct op *op, struct import *import, const struct file
 {
 	if (import->waiting_count == BATCH_LIMIT(AHEAD_BATCH) ||
 		import->waiting_bytes + message->content.len > import->batch_bytes)
-		TRY(add_waiting(op, import));
+		TRY(send_waiting(op, import));
 	TRY(import_manifest_add_sent(op, &import->manifest, entry));
 	if (message->content.len > import->batch_bytes)
 		return add_alone(op, import, message, entry);
@@ -481,7 +481,7 @@ static struct error *change(struct op *op, struct import *import,
 	/* The waiting messages are sent before a move, so that the destination's UIDs follow the
 	 * order of the source. */
 	if (moves)
-		TRY(add_waiting(op, import));
+		TRY(send_waiting(op, import));
 	if (moves || updates)
 		TRY(post_change(op, import, entry, earlier, &response));
 	if (response.fault) {
@@ -587,7 +587,7 @@ static struct error *import_content(
 	/* If the batch has the same message, it is sent first, so that the manifest lists that
 	 * message. A Maildir can have one file in both new and cur. */
 	if (is_waiting(import, key))
-		TRY(add_waiting(op, import));
+		TRY(send_waiting(op, import));
 	const struct manifest_entry *earlier = import_entry(op, &import->manifest, key);
 	const char *fault = utf8_is_valid(message->name) ? NULL : "its name is not valid UTF-8";
 	ctl_progress_report(&import->progress, ++import->messages, "messages");
@@ -631,7 +631,7 @@ static struct error *import_message(
 static struct error *take_uids(struct op *op, void *context, const char *folder,
 	uint32_t uidvalidity, uint32_t uidnext, bool is_complete)
 {
-	TRY(add_waiting(op, context));
+	TRY(send_waiting(op, context));
 	return keep_uids(op, context, folder, uidvalidity, uidnext, is_complete);
 }
 
@@ -652,7 +652,7 @@ static struct error *import_all(
 	bool was_incomplete = import->origin->is_incomplete;
 	TRY(import_manifest_set_incomplete(op, &import->manifest, import->origin, true));
 	struct error *err = file_source_read(op, source, &visitor);
-	struct error *unsent = add_waiting(op, import);
+	struct error *unsent = send_waiting(op, import);
 	err = err ? err : unsent;
 	/* The source is not left marked as incomplete if its path was mistyped, because
 	 * verification would then look for it. */
