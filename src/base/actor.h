@@ -4,17 +4,17 @@
 
 #include "base/slice.h"
 
-/* These numbers are stored. */
+/* These numbers are stored in the account logs, so they must not change. */
 enum actor_kind {
 	ACTOR_SERVER,   /* background work */
 	ACTOR_USER,     /* `name` is the login */
-	ACTOR_ADMIN,    /* `name` is that of the token */
+	ACTOR_ADMIN,    /* `name` is the name of the admin token */
 	ACTOR_DELIVERY, /* `name` is the login that submitted the mail, if there is one */
 	ACTOR_SCRIPT,   /* a delivery that Sieve scripts have filed */
 	ACTOR_RULE,     /* a delivery that an administrator's rule has filed */
 	ACTOR_TASK,     /* `name` is the task's kind, and `credential` its id */
-	ACTOR_UNDO,     /* `name` is whoever requested it */
-	ACTOR_UNKNOWN,  /* the log entry names none */
+	ACTOR_UNDO,     /* `name` is the login or token that requested the undo */
+	ACTOR_UNKNOWN,  /* the log entry names no actor */
 };
 
 /* The texts are borrowed, and each may be empty. */

@@ -8,8 +8,9 @@
 
 #include "base/clock.h"
 
-/* A thread may hand work to one that the pass has already seen. Without a write in between, the
- * longest such chain is the bus, a consumer and the JMAP pusher. */
+/* The node is idle after this many consecutive passes without a write to the row store. One pass is
+ * not enough, because a thread may hand work to another that the pass has already seen. The longest
+ * such chain has three threads: the bus, a consumer and the JMAP pusher. */
 #define QUIET_PASSES 3
 
 struct worker {
@@ -17,9 +18,9 @@ struct worker {
 	const char *name;
 	void *(*run)(void *);
 	void *argument;
-	struct condition *_Atomic rests_on; /* NULL: it is busy */
+	struct condition *_Atomic rests_on; /* NULL while the thread is busy */
 	uint64_t woke_in;                   /* the pass in which it last began to look for work */
-	_Atomic uint64_t rested_in;         /* the same, once that work is done */
+	_Atomic uint64_t rested_in;         /* set to woke_in once that work is done */
 };
 
 static struct mutex lock = MUTEX_INIT; /* guards the list */
@@ -74,7 +75,7 @@ bool background_rest(struct condition *condition, struct mutex *mutex, uint64_t 
 	condition_wait_until(condition, mutex, deadline_ns);
 	self->rests_on = NULL;
 	self->woke_in = current_pass;
-	/* A wake-up must not hide that the deadline has passed as well. */
+	/* Report a passed deadline even if the thread was woken as well. */
 	return clock_monotonic_ns() < deadline_ns;
 }
 

@@ -11,7 +11,7 @@
 /* As thread_start(). `name`, and each condition that the thread rests on, must outlive it. */
 void background_start(
 	pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument);
-/* The same, as thread_try_start(). */
+/* As background_start(), but returns false if the system cannot start a thread. */
 MUST_CHECK bool background_try_start(
 	pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument);
 

@@ -29,7 +29,7 @@ struct byte_cache {
 	struct shard shards[SHARDS];
 };
 
-/* The last bytes of an id are random. */
+/* The last byte of an id is random, so it spreads the ids evenly. */
 static struct shard *shard_of(struct byte_cache *cache, struct uuid id)
 {
 	return &cache->shards[id.bytes[15] % SHARDS];

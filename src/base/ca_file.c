@@ -13,7 +13,7 @@
 
 #define FILE_MAX MIB(16)
 
-/* A version is never freed, because a library may be about to open it. */
+/* One version of a CA file. It is never freed, because a library may be about to open its copy. */
 struct version {
 	struct version *older;
 	char *path;

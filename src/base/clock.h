@@ -11,8 +11,8 @@
 
 uint64_t clock_monotonic_ns(void);
 
-/* CLOCK_BOOTTIME, which also counts time in suspend. Use it for age limits that must hold across
- * one. */
+/* Reads CLOCK_BOOTTIME, which also counts the time that the machine is suspended. Use it for age
+ * limits that must hold across a suspend. */
 uint64_t clock_boottime_ns(void);
 
 /* Microseconds since 1970. */

@@ -48,8 +48,8 @@ static void add_field(struct line *line, const char *name, const char *value)
 	add_text(line, "\"");
 }
 
-/* Each frame is FILE+OFFSET, as addr2line takes it. One byte before a return address is the call.
- */
+/* Each frame is written as FILE+OFFSET, for addr2line. The offset is one less than the return
+ * address, so that it lies within the call instruction. */
 static void add_backtrace(struct line *line)
 {
 	void *frames[FRAMES_MAX];
@@ -92,8 +92,9 @@ static void write_report(int number)
 	(void)written; /* there is nowhere else to report to */
 }
 
-/* Afterwards the signal has its former effect, such as a core dump or a sanitizer's report. A fault
- * recurs by itself on return, with its address. */
+/* Logs the crash, and then lets the signal have its former effect, such as a core dump or a
+ * sanitizer's report. After a fault it simply returns, so that the fault recurs with its original
+ * address. */
 static void handle_signal(int number, siginfo_t *info, void *context)
 {
 	alarm(REPORT_TIMEOUT_S);
@@ -105,7 +106,8 @@ static void handle_signal(int number, siginfo_t *info, void *context)
 		(void)raise(number);
 }
 
-/* False: the thread has one already, from a sanitizer. */
+/* Installs an alternate signal stack. Returns false if the thread has one already, as under a
+ * sanitizer. */
 static bool use_stack(void *stack)
 {
 	stack_t former;
@@ -138,7 +140,7 @@ void crash_signals_remove(sigset_t *mask)
 		sigdelset(mask, fatal_signals[i]);
 }
 
-/* Mapped pages take no memory until they are used. */
+/* The signal stack is mapped, so that it takes no memory until it is used. */
 void *crash_run_thread(void *(*run)(void *), void *argument)
 {
 	void *stack =

@@ -5,7 +5,8 @@
 #include <signal.h>
 #include <stdbool.h>
 
-/* What this thread has begun last, as string literals or NULL. */
+/* The work that this thread began last, for the crash report. Each member is a string literal or
+ * NULL. */
 struct crash_context {
 	const char *protocol, *command, *step;
 };

@@ -87,7 +87,8 @@ struct error *file_sync(struct op *op, const char *path)
 
 struct error *file_sync_name(struct op *op, const char *path)
 {
-	/* A folder that may be entered but not listed cannot be opened. */
+	/* A parent folder without read permission cannot be opened for fsync, so the whole file
+	 * system is synced instead. */
 	const char *parent = dirname(arena_printf(&op->arena, "%s", path));
 	return eaccess(parent, R_OK) == 0 ? file_sync(op, parent) : file_sync_all(op, path);
 }
@@ -144,7 +145,7 @@ struct error *file_rename(struct op *op, const char *from, const char *to)
 struct error *file_replace(struct op *op, const char *path, struct slice bytes)
 {
 	const char *temporary = arena_printf(&op->arena, "%s.new", path);
-	/* The leftover of a crash is removed first, because it could be a symbolic link. */
+	/* Remove any temporary file that a crash has left, because it could be a symbolic link. */
 	if (unlink(temporary) != 0 && errno != ENOENT)
 		return file_fail(op, "write", temporary);
 	const int file = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);

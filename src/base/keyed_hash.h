@@ -1,8 +1,9 @@
 #pragma once
 
-/* A hash that names a row cannot be encrypted, and would confirm a guess at the mail that it comes
- * from. So an encrypted store hashes it again, with a secret that outlives its keys. Without that
- * secret, these functions change nothing. Thread-safe. */
+/* A hash that is part of a row's key cannot be encrypted, so a reader of the store could use it to
+ * confirm a guess at the hashed mail. An encrypted store therefore hashes it again, with a secret
+ * that stays the same when the encryption keys change. While no secret is set, these functions
+ * leave a hash unchanged. Thread-safe. */
 
 #include "base/digest.h"
 

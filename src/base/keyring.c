@@ -81,7 +81,8 @@ static struct error *parse_line(
 struct error *seal_keys_parse(struct op *op, struct slice text, struct seal_keys *ret_keys)
 {
 	struct slice line;
-	/* The array never grows, which would leave copies of the keys that nothing wipes. */
+	/* The array is allocated at its maximum size, because growing it would leave copies of the
+	 * keys that nothing wipes. */
 	struct seal_keys keys = {
 		ARENA_ARRAY(&op->arena, struct seal_key, text.len / (2 * SEAL_KEY_BYTES) + 1)};
 	for (size_t number = 1; slice_split(&text, '\n', &line); number++) {
@@ -175,7 +176,7 @@ void keyring_done(struct keyring *ring)
 
 static struct mutex lost_lock = MUTEX_INIT;
 static struct lost_key {
-	struct seal_key key; /* without its bytes */
+	struct seal_key key; /* only the id and the fingerprint are set */
 	struct lost_key *next;
 } * lost_keys;
 

@@ -63,13 +63,15 @@ const struct seal_key *keyring_first(const struct keyring *ring);
 void keyring_use(struct keyring *ring, const struct seal_keys *keys);
 MUST_CHECK struct error *keyring_read(struct op *op, struct keyring *ring, const char *path);
 
-/* Returns the monotonic time at which another key stopped being the first, or 0 if none has. */
+/* Returns the monotonic time at which the key that encrypts was last replaced by another, or 0 if
+ * it never was. */
 uint64_t keyring_rotated_ns(const struct keyring *ring);
 
 void keyring_done(struct keyring *ring);
 
-/* Records that the operator has given up the content key with this seal_key_describe(). What needs
- * that key then counts as damaged, unless the key file has it again. */
+/* Records that the operator has declared a content key lost. `description` is the key's
+ * seal_key_describe(). Data that needs the key then counts as damaged, unless the key returns to
+ * the key file. */
 void keyring_give_up(struct slice description);
 
 /* Returns the key with this name or this fingerprint that has been given up, or NULL. The result

@@ -91,7 +91,8 @@ static void append_field(struct buf *line, bool json, struct log_field field)
 
 static bool is_journal;
 
-/* A child inherits the variable even if its output is redirected, so compare the stream itself. */
+/* Detects whether standard error is the systemd journal. A child process inherits JOURNAL_STREAM
+ * even if its output is redirected, so the variable is compared with the actual stream. */
 static void find_journal(void)
 {
 	const char *named = getenv("JOURNAL_STREAM");

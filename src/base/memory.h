@@ -9,7 +9,8 @@ extern uint64_t memory_ceiling_bytes; /* 0: none */
 
 size_t arena_size(const struct arena *arena);
 
-/* ERR_UNAVAILABLE, so that mail is deferred. */
+/* Fails if the operation's arena exceeds the ceiling. The error is ERR_UNAVAILABLE, so that mail is
+ * deferred. */
 MUST_CHECK struct error *memory_check(struct op *op);
 
 /* The sentence for the client if memory_check() caused the error; else NULL. */

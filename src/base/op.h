@@ -15,7 +15,8 @@ struct op;
 struct overlapped_work {
 	void (*run)(struct op *op, void *context);
 	void *context;
-	bool asks_soon;       /* it soon sends to the same store, so both may share a packet */
+	/* `run` soon sends to the same store, so both requests may share a packet. */
+	bool asks_soon;
 	uint64_t deadline_ns; /* the operation's deadline at op_set_overlapped() */
 };
 
@@ -50,13 +51,16 @@ struct op {
 	bool accepts_no_checksum;
 	/* The operator has stated that no other copy of the store runs: storage/copies/token.h. */
 	bool is_only_copy;
-	bool bypasses_cache;  /* read content from the store, to check that it is intact */
-	bool may_not_wait;    /* its thread serves other clients, so op_wait() fails */
-	bool has_to_wait;     /* result: op_wait() has failed for that reason */
-	bool may_use_reserve; /* it may write to a nearly full disk: engine/reserve.h */
-	bool defers_takeover; /* it does not wait while an account is taken over by another home */
-	bool refuses_copies;  /* it fails rather than read an account whose home is unreachable */
-	bool is_mover;        /* it may change an account that its id has locked for a move */
+	bool bypasses_cache; /* read content from the store, to check that it is intact */
+	bool may_not_wait;   /* the thread serves other clients, so op_wait() fails */
+	bool has_to_wait;    /* result: op_wait() has failed because of may_not_wait */
+	/* The operation may write to a nearly full disk; see engine/reserve.h. */
+	bool may_use_reserve;
+	/* The operation does not wait while another home takes an account over. */
+	bool defers_takeover;
+	bool refuses_copies; /* a read fails if the account's home is unreachable */
+	/* The operation may change an account that it has locked for a move. */
+	bool is_mover;
 	bool reads_all_replicas; /* a read fails unless every replica answers */
 	bool may_have_written;   /* result: a store has applied a write, or may still apply it */
 	bool has_unsent_change;  /* result: a change has not reached every data centre */

@@ -18,6 +18,6 @@ MUST_CHECK struct error *parallel_each_wide(
 
 #define PARALLEL_THREADS_MAX ((size_t)64)
 
-/* The same on a number of threads up to that. */
+/* The same on up to `threads` threads, which must not exceed PARALLEL_THREADS_MAX. */
 MUST_CHECK struct error *parallel_each_on(
 	struct op *op, size_t threads, size_t count, parallel_work work, void *context);

@@ -17,14 +17,15 @@ extern struct error periodic_not_due;
 
 struct periodic {
 	atomic_bool is_stopping; /* a long round reads this, and returns early */
-	bool has_long_rounds;    /* set before the start: a round may take a day, not an hour */
+	/* A round may take a day instead of an hour; set before the start. */
+	bool has_long_rounds;
 	/* Set before the start, to word the finding or to change its threshold from 3. */
 	struct health_signal failures;
 	_Atomic uint64_t succeeded_ns; /* the end of the last successful round, or the start */
 	/* Private. */
 	const char *name;
 	struct periodic *next;
-	uint64_t round_begun_ns; /* 0: it is pausing */
+	uint64_t round_begun_ns; /* 0 between rounds */
 	periodic_round round;
 	void *context;
 	uint64_t first_pause_ns;
@@ -46,5 +47,5 @@ void periodic_cancel(struct periodic *job);
 /* Cancels the job and waits for its round to end. */
 void periodic_stop(struct periodic *job);
 
-/* One finding for all jobs whose round does not end. */
+/* Adds one health finding for all the jobs whose round has run for too long. */
 void periodic_find_stuck(struct health_report *report);

@@ -5,7 +5,7 @@
 #include "base/lexer.h"
 
 #define TEXT_MAX 100
-#define FRACTION_DIGITS_MAX 6 /* times the largest unit, this fits into 64 bits */
+#define FRACTION_DIGITS_MAX 6 /* 10^6 times the largest unit still fits into 64 bits */
 #define MINUTE_MS UINT64_C(60000)
 #define DAY_MS (MINUTE_MS * 60 * 24)
 
@@ -101,7 +101,7 @@ static const char *add_term(const struct term *term, uint64_t factor, uint64_t *
 		__builtin_add_overflow(value, numerator * factor / denominator, &value) ||
 		__builtin_add_overflow(*total, value, total) || *total > INT64_MAX)
 		return "it is too large";
-	/* 0 often means no limit. */
+	/* A fraction must not be rounded to 0, because 0 often means no limit. */
 	return numerator && !value ? "it would be rounded to 0" : NULL;
 }
 

@@ -15,8 +15,8 @@ MUST_CHECK struct error *secret_file_read(struct op *op, const char *path, const
  * the disk. Returns `otherwise` if there is none, or if `path` is NULL. */
 const char *secret_file_last(struct arena *arena, const char *path, const char *otherwise);
 
-/* The file without surrounding white space and comment lines, in the operation's arena.
- * ERR_INVALID: the file cannot be read, or the token is shorter than 16 characters. An empty file
- * gives no token. */
+/* Reads the whole file, without surrounding white space and comment lines, into the operation's
+ * arena. ERR_INVALID: the file cannot be read, or the token is shorter than 16 characters. An empty
+ * file gives an empty token. */
 MUST_CHECK struct error *secret_file_read_token(
 	struct op *op, const char *path, struct slice *ret_token);

@@ -8,7 +8,8 @@
 #include "base/clock.h"
 #include "base/health.h"
 
-/* As long as the queue's longest pause, so that retries meet the reduced number of workers. */
+/* How long a shortage is remembered. It equals the queue's longest pause between retries, so that
+ * the retries run while the number of workers is still reduced. */
 #define LASTS_NS (3600 * NS_PER_S)
 #define RESERVE_MAX ((rlim_t)4096)
 

@@ -1,23 +1,28 @@
 #pragma once
 
-/* What happens when the system has no further thread, process or descriptor for us: the work fails
- * for now, health says so, and work that can use less does. Any thread. */
+/* Records that the system has run out of threads, processes or file descriptors. The affected work
+ * fails temporarily, the health check reports the shortage, and code that can manage with fewer of
+ * them does so. Thread-safe. */
 
 #include "base/macros.h"
 
 /* `name` is the thread or process that could not start. */
 void shortage_of_tasks(const char *name);
 
-/* When that last happened (monotonic), or 0 if health no longer reports it. */
+/* Returns the monotonic time of the last shortage_of_tasks(), or 0 if there was none within the
+ * last hour. */
 uint64_t shortage_of_tasks_ns(void);
 
-/* Reports a shortage if this error number is one of descriptors. It keeps errno. */
+/* If the error number is EMFILE or ENFILE, reports a shortage and returns true. It preserves
+ * errno. */
 bool shortage_of_descriptors(int number);
 
-/* The highest descriptors are kept for the stores, because the embedded store ends the server if it
- * cannot open a file. Ask this of each new descriptor whose count peers determine, or of -1 after a
- * failure. False with errno: the caller must not keep it. */
+/* Returns false, with errno set, if the caller must close `fd` because it is one of the highest
+ * descriptors. Those are reserved for the stores, since the embedded store ends the server if it
+ * cannot open a file. Call this for each new descriptor that a peer causes to be opened, and with
+ * -1 if opening failed. */
 MUST_CHECK bool descriptor_is_spare(int fd);
 
-/* As socketpair(2) in AF_UNIX with SOCK_CLOEXEC, but only of spare descriptors. */
+/* As socketpair(2) with AF_UNIX and SOCK_CLOEXEC, but fails unless descriptor_is_spare() accepts
+ * the descriptors. */
 MUST_CHECK bool spare_socket_pair(int type, int ret_ends[static 2]);

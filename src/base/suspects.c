@@ -1,8 +1,8 @@
-/* The mapped file is a hash table of fixed size. A slot counts the threads that work on one item in
- * one step, and the crashes that the item was present at. A start that finds the file still marked
- * as running adds a crash to every slot that was in use. That blames harmless items too, so an item
- * is cleared when it survives its step. Suspects take turns, so that the next crash falls on only
- * one of them. */
+/* The mapped file is a hash table of fixed size, with a slot for each item and step. A slot counts
+ * the threads that are working on the item, and the crashes during which it was in use. If the
+ * server starts and finds the file still marked as running, it adds a crash to every slot that was
+ * in use. That blames harmless items too, so an item's count is reset once it gets through its
+ * step. Suspects run one at a time, so that the next crash is blamed on only one of them. */
 
 #include "base/suspects.h"
 
@@ -23,8 +23,8 @@
 #define BUCKET_SLOTS 16
 /* A suspect that waits for a slow peer holds up the others for no longer than this. */
 #define TURN_NS (10 * NS_PER_S)
-/* One command may read a message without harm, and the next crash on it. So a read clears its
- * message only this long after the last crash. */
+/* One command may read a message without harm, and the next may crash on it. So a successful read
+ * resets a message's crash count only if the last crash is at least this long ago. */
 #define READING_CLEARS_US (3600 * US_PER_S)
 
 struct suspect_slot {
@@ -39,7 +39,7 @@ struct record {
 	uint64_t is_running;
 	uint64_t last_crash_us;
 	struct suspect_slot slots[BUCKETS * BUCKET_SLOTS];
-	uint64_t version; /* a hash */
+	uint64_t version; /* a hash of the server's version */
 	/* The senders of the latest mails that had their last attempt at intake. */
 	uint64_t sender_count;
 	struct named_sender {
@@ -90,7 +90,8 @@ static void note_crash(struct op *op)
 struct error *suspects_open(struct op *op, const char *path, const char *version)
 {
 	int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-	/* A write to a mapped hole on a full disk would be a crash of its own. */
+	/* Allocate the blocks now, because on a full disk a write to a hole in the mapping would
+	 * crash the server. */
 	int failure = file < 0 ? errno : posix_fallocate(file, 0, sizeof(*record));
 	void *mapped =
 		failure ? NULL
@@ -135,7 +136,8 @@ uint64_t suspects_last_crash_us(void)
 	return record ? record->last_crash_us : 0;
 }
 
-/* With `makes`, the idle slot with the fewest crashes is taken over. NULL: there is none. */
+/* Returns the item's slot, or NULL. If the item has none and `makes` is set, it gets the bucket's
+ * idle slot with the fewest crashes. */
 static struct suspect_slot *find_slot(enum suspect_step step, struct uuid id, bool makes)
 {
 	if (!record)
@@ -171,7 +173,8 @@ void suspect_forget(enum suspect_step step, struct uuid id)
 
 static bool take_turn(struct suspect_guard *guard)
 {
-	/* Intake may be a part of another suspect's step, such as a report. */
+	/* Intake may run inside another suspect's step, such as a report, and then shares that
+	 * step's turn. */
 	if (guard->step == SUSPECT_INTAKE && own_turn == turn && turn_ends_ns)
 		return true;
 
@@ -268,7 +271,7 @@ struct error *suspect_begin_reading(struct op *op, struct uuid message)
 			       ? NULL
 			       : refuse(op, message);
 
-	/* A suspect waits for its turn, which a thread that serves other clients must not. */
+	/* A suspect must wait for its turn, and a thread that serves other clients may not wait. */
 	if (op->may_not_wait && suspect_crashes(SUSPECT_READING, message))
 		return op_wait(op);
 	reading.guard = (struct suspect_guard){SUSPECT_READING, message, .sender = op->actor.name};
@@ -314,7 +317,8 @@ static const char *sender_of(struct uuid id)
 	return "";
 }
 
-/* NULL: the step reports its own. */
+/* Describes an item that is set aside. Returns NULL for the steps that report such items
+ * themselves. */
 static const char *describe(struct arena *arena, const struct suspect_slot *slot)
 {
 	if (slot->step == SUSPECT_INTAKE)

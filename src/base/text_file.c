@@ -15,7 +15,8 @@ struct encoding {
 	bool is_big_endian;
 };
 
-/* By the byte order mark, or by the NULs of two leading ASCII characters in UTF-16. */
+/* Detects the encoding by the byte order mark, or by the NULs that two leading ASCII characters
+ * have in UTF-16. */
 static struct encoding detect(struct slice bytes)
 {
 	const char *b = bytes.ptr;
@@ -109,7 +110,7 @@ void text_wipe(struct slice text)
 		explicit_bzero((void *)(uintptr_t)text.ptr, text.len);
 }
 
-/* Unlike realloc, this leaves no copy behind. */
+/* Unlike realloc(), this wipes the old block, which may hold a secret. */
 static char *grow(char *bytes, size_t len, size_t capacity)
 {
 	char *larger = heap_alloc(capacity);
@@ -178,7 +179,7 @@ struct error *text_file_read(
 	FILE *file = fopen(path, "re");
 	if (!file)
 		return cannot_read(op, path, strerror(errno));
-	(void)setvbuf(file, NULL, _IONBF, 0); /* a buffer would keep a copy */
+	(void)setvbuf(file, NULL, _IONBF, 0); /* stdio's buffer would keep a copy of a secret */
 	struct error *err = text_stream_read(op, file, path, max_bytes, ret_text);
 	(void)fclose(file);
 	return err;

@@ -1,9 +1,10 @@
 #pragma once
 
-/* Reads text that people save or pipe in, whatever their editor or shell made of it. The result is
- * in the operation's arena, has LF line ends and no byte order marks, and is followed by a NUL.
- * UTF-16 and UTF-32 become UTF-8; other bytes are kept, and the caller decides whether they must be
- * UTF-8. No other copy stays in memory, so a caller that wipes the result has wiped a secret. */
+/* Reads text from files and pipes, in whichever encoding an editor or shell has written it. The
+ * result is in the operation's arena, has LF line ends and no byte order marks, and is followed by
+ * a NUL. UTF-16 and UTF-32 become UTF-8; other bytes are kept, and the caller decides whether they
+ * must be UTF-8. No other copy stays in memory, so a caller that wipes the result has wiped a
+ * secret. */
 
 #include <stdio.h>
 

@@ -28,8 +28,8 @@ enum planted_bug {
 	/* These need the scenarios with failover. */
 	BUG_KEPT_UIDVALIDITY, /* a takeover keeps the folders' UIDVALIDITYs */
 	BUG_MERGED_OPEN,      /* an old generation is merged from the copy, not from its home */
-	BUG_TAKEN_TWICE,      /* a later pass does not skip what was taken */
-	BUG_CONTENT_UNSENT,   /* content from a cut is never sent to the other data centre */
+	BUG_TAKEN_TWICE,      /* a later merge pass takes messages again */
+	BUG_CONTENT_UNSENT,   /* content written during a cut never reaches the other data centre */
 	BUG_COUNT,
 };
 

@@ -39,7 +39,7 @@ const char *yaml_stray_space(struct slice text, size_t *ret_line)
 
 const char *yaml_problem(const yaml_parser_t *parser, struct slice text, size_t *ret_line)
 {
-	/* The reader reports an offset, and the later stages a line. */
+	/* libyaml reports a byte offset for an encoding error, and a line for any other. */
 	bool is_encoding = parser->error == YAML_READER_ERROR;
 	struct slice rest = is_encoding ? slice_range(text, 0, parser->problem_offset) : text;
 	struct slice line = SLICE("");

@@ -11,9 +11,10 @@
 MUST_CHECK struct error *yaml_file_load(
 	struct op *op, struct slice text, yaml_document_t *ret_document);
 
-/* `text` is what the failed parser was given. The message is static. */
+/* Returns a static message that explains the parser's error, and sets its line. `text` is the
+ * parser's input. */
 const char *yaml_problem(const yaml_parser_t *parser, struct slice text, size_t *ret_line);
 
-/* Text copied from a web page may have no-break spaces, which YAML reads as part of a name. NULL,
- * and *ret_line unchanged, if there is none. */
+/* Looks for a no-break space, which text copied from a web page may have and which YAML reads as
+ * part of a name. Returns a message and sets *ret_line, or returns NULL if there is none. */
 const char *yaml_stray_space(struct slice text, size_t *ret_line);

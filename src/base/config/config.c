@@ -34,7 +34,7 @@ struct entry {
 	bool is_from_environment;
 };
 
-/* Keeps config_each_state() apart from itself and from a reload. */
+/* Serialises calls of config_each_state() and reloads. */
 static struct mutex lock = MUTEX_INIT;
 
 struct config {
@@ -246,7 +246,7 @@ const char *config_find(const char *named)
 {
 	if (named || access(config_usual_path, F_OK) == 0)
 		return named ? named : config_usual_path;
-	/* In the image, only the volume can be written. */
+	/* The container image sets this variable, because only its volume is writable. */
 	const char *other = getenv("HOLDFAST_DEFAULT_CONFIG");
 	return other && access(other, F_OK) == 0 ? other : NULL;
 }
@@ -332,8 +332,8 @@ struct error *config_each_state(struct op *op, struct config *config,
 			.is_from_environment = entry->is_from_environment};
 		state.pending = err || strcmp(now, state.value) == 0 ? NULL : now;
 
-		/* A reload does not record a line that only repeats the default, or that has moved.
-		 */
+		/* Prefer the line from this read. A reload does not update `line` if a setting has
+		 * only moved in the file, or only repeats its default. */
 		const size_t line = err || state.pending ? entry->line : entry->read_line;
 		if (entry->is_from_environment)
 			state.place = environment_name(&op->arena, entry->row->name);

@@ -53,10 +53,10 @@ struct config_state {
 	const char *value;
 	const char *place; /* "FILE:LINE" or a variable; NULL: it is not set */
 	bool is_from_environment;
-	const char *pending; /* another value that the file has now, or NULL */
+	const char *pending; /* the file's current value if it differs from `value`; else NULL */
 };
 
-/* Visits every setting, even if it then returns that the file cannot be read now. Unlike the other
- * functions, any thread may call it. */
+/* Visits every setting, even if the file cannot be read now; that error is returned afterwards.
+ * Unlike the other functions, any thread may call it. */
 MUST_CHECK struct error *config_each_state(struct op *op, struct config *config,
 	void (*visit)(void *context, const struct config_state *state), void *context);

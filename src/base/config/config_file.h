@@ -1,8 +1,8 @@
 #pragma once
 
-/* The shape of the configuration file, without knowing a setting: a mapping of names to values or
- * to sections, a section being a mapping of names to values, and a value a text or a list of texts.
- * Everything else that YAML can say is refused, with the line where it stands. */
+/* Parses the structure of the configuration file, without knowing any setting. The file maps names
+ * to values or to sections, and a section maps names to values. A value is a string or a list of
+ * strings. Any other YAML is refused, and the error gives the line. */
 
 #include "base/op.h"
 

@@ -8,7 +8,7 @@
 typedef struct error *(*environment_visitor)(
 	struct op *op, void *context, struct slice setting, struct slice value);
 
-/* An error of the visitor gets the variable's name put before it. */
+/* Calls the visitor for each such variable, and prefixes its error with the variable's name. */
 MUST_CHECK struct error *environment_read(struct op *op, environment_visitor visit, void *context);
 
 const char *environment_name(struct arena *arena, const char *setting);

@@ -10,7 +10,8 @@
 
 /* ---- Secrets ---- */
 
-/* `url` follows a "://", up to the next one. A password may have any character but that. */
+/* Appends `url` with its login and query hidden. `url` is the text between one "://" and the next,
+ * so a password may contain anything except that sequence. */
 static void add_url(struct buf *out, struct slice url)
 {
 	size_t host = url.len;
@@ -84,7 +85,7 @@ struct slice config_hide_secrets(struct arena *arena, struct slice value)
 		end = slice_find(value, mark);
 		buf_append(&out, mark);
 		add_url(&out, slice_range(value, 0, end));
-		/* A query may hold another URL. */
+		/* Stop at a query: any further URL is part of it, and so is hidden. */
 		if (slice_find_char(value, '?') < end)
 			break;
 	}
@@ -126,7 +127,7 @@ static bool takes_urls(struct slice name)
 	       slice_equal(name, SLICE("opensearch.hosts"));
 }
 
-/* A single word is not malformed in this sense, because a URL may lack its scheme. */
+/* Returns false for a single word, because it may be a URL without its scheme. */
 static bool has_words_besides_urls(struct slice value)
 {
 	size_t words = 0, urls = 0;

@@ -1,6 +1,6 @@
 #pragma once
 
-/* The settings as an operator may see and pass on, without their secrets. */
+/* Lists the settings with their secrets hidden, so that an operator can share the output. */
 
 #include <jansson.h>
 
@@ -9,8 +9,8 @@
 /* The response of GET /v1/config. */
 json_t *config_listing(struct op *op, struct config *config);
 
-/* Hides what URLs and connection strings may hold of passwords and tokens. In doubt, it hides more.
- */
+/* Hides the passwords and tokens in URLs and connection strings. Where the syntax is ambiguous, it
+ * hides too much rather than too little. */
 struct slice config_hide_secrets(struct arena *arena, struct slice value);
 
 /* Says whether the text is only hosts with optional ports, separated by commas. */

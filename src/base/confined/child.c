@@ -20,7 +20,7 @@
 #include "base/sync.h"
 #include "base/writer.h"
 
-/* The running version, also after an upgrade of the file. */
+/* This path leads to the running version, even after an upgrade has replaced the program's file. */
 #define OWN_PROGRAM "/proc/self/exe"
 #define START_TIMEOUT_MS 20000
 #define TEXT_MAX 300
@@ -46,8 +46,9 @@ void child_register(struct child_kind *kind)
 	kinds = kind;
 }
 
-/* A constructor, so that no program can link a kind of child and lack the way to start it. The C
- * library passes main()'s arguments. */
+/* Turns the process into the spawner if it was started under that name. This is a constructor, so
+ * that every program that links a kind of child can also act as its spawner. The C library passes
+ * main()'s arguments to constructors. */
 __attribute__((constructor(201))) static void become_spawner(int argc, char **argv)
 {
 	if (argc == 1 && strcmp(argv[0], SPAWNER_NAME) == 0)
@@ -85,11 +86,11 @@ struct error *child_blame(struct op *op, const struct child *child, const char *
 
 static struct {
 	struct mutex lock;
-	pid_t pid; /* 0: none runs */
+	pid_t pid; /* 0 if no spawner is running */
 	int requests;
 } spawner = {.lock = MUTEX_INIT};
 
-/* The rest stays behind, because it may hold secrets. */
+/* The spawner inherits only these environment variables, because others may hold secrets. */
 static char **spawner_environment(struct arena *arena)
 {
 	static const char *const names[] = {"LD_LIBRARY_PATH", "SSL_CERT_FILE", "SSL_CERT_DIR",
@@ -103,7 +104,7 @@ static char **spawner_environment(struct arena *arena)
 	return environment;
 }
 
-/* Under the lock. */
+/* The caller holds spawner.lock. */
 static bool start_spawner(struct arena *arena)
 {
 	char name[] = SPAWNER_NAME;
@@ -131,7 +132,7 @@ static bool start_spawner(struct arena *arena)
 	return true;
 }
 
-/* Under the lock. Its children end with it. */
+/* Kills the spawner, whose children end with it. The caller holds spawner.lock. */
 static void stop_spawner(void)
 {
 	kill(spawner.pid, SIGKILL);
@@ -140,7 +141,7 @@ static void stop_spawner(void)
 	spawner.pid = 0;
 }
 
-/* Returns the spawner that has the request, or 0 with errno. */
+/* Sends a request to the spawner, and returns the spawner's pid, or 0 with errno set. */
 static pid_t ask_spawner(struct op *op, struct slice message, const struct descriptors *given)
 {
 	AUTO_LOCK(&spawner.lock);
@@ -232,7 +233,8 @@ struct error *child_receive(
 	struct op *op, const struct child *child, int timeout_ms, struct slice *ret_message)
 {
 	ssize_t len;
-	/* ECONNRESET only says that the child has left a message unread. Its own come after it. */
+	/* Retry after ECONNRESET, which only means that the child left a message unread. The
+	 * messages that the child sent can still be read. */
 	do {
 		struct pollfd ready = {.fd = child->channel, .events = POLLIN};
 		if (poll(&ready, 1, timeout_ms) == 0)

@@ -1,8 +1,8 @@
 #pragma once
 
-/* Child processes for code that reads a stranger's bytes. A child has only the descriptors that it
- * is given. It cannot open a file, make a connection, send a signal or start a program, and its
- * memory is a copy of the spawner's, not the server's. Any thread. */
+/* Child processes for code that reads untrusted input. A child has only the descriptors that it is
+ * given. It cannot open a file, make a connection, send a signal or start a program, and its memory
+ * is a copy of the spawner's, not the server's. Thread-safe. */
 
 #include "base/op.h"
 
@@ -18,17 +18,19 @@
 enum child_power {
 	CHILD_COMPUTES,
 	CHILD_USES_SOCKETS, /* reads the state of the connected sockets that it was given */
-	/* Also makes sockets, which are useless: connect(2) raises SIGSYS, and its handler can
-	 * replace the socket by one that the server has connected. */
+	/* The child may also create sockets, but cannot connect them: connect(2) raises SIGSYS,
+	 * whose handler can replace the socket by one that the server has connected. */
 	CHILD_ASKS_FOR_SOCKETS,
 };
 
 struct child_kind {
 	const char *name; /* of the process; unique, and at most 15 characters */
 	enum child_power power;
-	/* May be NULL. Runs in the spawner, which keeps what would be too slow to load for each. */
+	/* May be NULL. Runs in the spawner before the fork, to load once what would be too slow to
+	 * load in each child. */
 	void (*warm_up)(struct slice setup);
-	/* May be NULL. Runs in the child before it is confined, and reads no stranger's bytes. */
+	/* May be NULL. Runs in the child before it is confined, so it must not read untrusted
+	 * input. */
 	struct error *(*prepare)(struct op *op, struct slice setup);
 	/* The child ends when this returns. */
 	void (*run)(struct op *op, struct slice setup);
@@ -37,7 +39,7 @@ struct child_kind {
 
 void child_register(struct child_kind *kind);
 
-/* Defines a kind. Its priority registers it before the spawner's constructor runs. */
+/* Defines a kind of child. Constructor priority 200 registers it before become_spawner() runs. */
 #define CHILD_KIND(variable, ...)                                               \
 	struct child_kind variable = {__VA_ARGS__};                             \
 	__attribute__((constructor(200))) static void register_##variable(void) \
@@ -48,11 +50,12 @@ void child_register(struct child_kind *kind);
 
 /* ---- The server's side ---- */
 
-/* How many children for outgoing mail memory.limit has room for. Set it before threads start. */
+/* The number of children for outgoing mail that fit into memory.limit. Set it before threads
+ * start. */
 extern size_t children_planned_max;
 
 struct child {
-	const struct child_kind *kind; /* NULL: there is none */
+	const struct child_kind *kind; /* NULL if no child is running */
 	int channel;
 };
 
@@ -76,8 +79,8 @@ bool child_send(const struct child *child, struct slice message);
 MUST_CHECK struct error *child_receive(
 	struct op *op, const struct child *child, int timeout_ms, struct slice *ret_message);
 
-/* Logs and counts a child's failure, so that health reports repeats. Returns ERR_UNAVAILABLE.
- * `what` continues "the process NAME". */
+/* Logs and counts a child's failure, so that the health check reports repeated ones. Returns
+ * ERR_UNAVAILABLE. `what` completes a sentence that begins "the process NAME". */
 MUST_CHECK struct error *child_blame(struct op *op, const struct child *child, const char *what);
 
 /* Never blocks. The child is killed unless it ends by itself within a second. */
@@ -88,11 +91,13 @@ void child_stop(struct child *child);
 /* A child's text as printable ASCII of a limited length. */
 const char *child_text(struct arena *arena, struct slice text);
 
-/* Fails if this user could start no child. If the kernel cannot confine one, health says so. */
+/* Fails if the server's user may not execute its own program, which starting a child requires. If
+ * the kernel cannot confine children, that becomes a health finding. */
 MUST_CHECK struct error *children_check(struct op *op);
 
 /* ---- The child's side ---- */
 
-/* Each blocks. Once the server has stopped the child, they return false and an empty slice. */
+/* These two send a message to the server and receive one from it. Both block. Once the server has
+ * stopped the child, they return false and an empty slice. */
 bool child_tell(struct slice message);
 struct slice child_listen(struct arena *arena);

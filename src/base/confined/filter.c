@@ -14,7 +14,8 @@
 #define ALLOW SCMP_ACT_ALLOW
 #define PRETEND SCMP_ACT_ERRNO(0)
 
-/* The handler of SIGSYS must know the registers; see wire/dns/child.c. */
+/* Trapping connect(2) needs a SIGSYS handler that knows the architecture's registers; see
+ * wire/dns/child.c. */
 #if defined(__x86_64__) || defined(__aarch64__)
 #define ON_CONNECT SCMP_ACT_TRAP
 #else
@@ -22,11 +23,12 @@
 #endif
 
 struct rule {
-	enum child_power from; /* the least that has it */
+	enum child_power from; /* the lowest power to which the rule applies */
 	uint32_t action;
 	int call;
 	struct scmp_arg_cmp condition; /* none if its `op` is 0 */
-	bool is_only_there;            /* a greater power has another rule */
+	/* It applies only to `from`; higher powers have another rule. */
+	bool is_only_there;
 };
 
 static const struct rule rules[] = {
@@ -49,11 +51,12 @@ static const struct rule rules[] = {
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(poll)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(ppoll)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(close)},
-	/* libcurl 8.20 and later make no request without one. */
+	/* libcurl 8.20 and later need an eventfd for every request. */
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(eventfd2)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(writev)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(recvfrom)},
-	/* With an address, it could reach another host, or connect by TCP Fast Open. */
+	/* sendto() must have no address, with which it could reach another host or connect by TCP
+	 * Fast Open. */
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(sendto), {4, SCMP_CMP_EQ, 0}},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(getsockopt)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(getsockname)},
@@ -61,7 +64,7 @@ static const struct rule rules[] = {
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(fcntl), {1, SCMP_CMP_EQ, F_GETFL}},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(fcntl), {1, SCMP_CMP_EQ, F_SETFL}},
 	{CHILD_USES_SOCKETS, PRETEND, SCMP_SYS(setsockopt)},
-	/* libcurl 7.88 calls it even on a socket that is declared as connected. */
+	/* libcurl 7.88 calls connect() even on a socket that is declared as connected. */
 	{CHILD_USES_SOCKETS, PRETEND, SCMP_SYS(connect), .is_only_there = true},
 
 	{CHILD_ASKS_FOR_SOCKETS, ALLOW, SCMP_SYS(socket), {0, SCMP_CMP_EQ, AF_INET}},
@@ -75,7 +78,7 @@ static const struct rule rules[] = {
 	{CHILD_ASKS_FOR_SOCKETS, ALLOW, SCMP_SYS(rt_sigreturn)},
 };
 
-/* A kernel that has filters gets as far as reading the program. */
+/* A kernel that supports seccomp filters tries to read the NULL program, and fails with EFAULT. */
 bool kernel_has_seccomp(void)
 {
 	return syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, NULL) < 0 && errno == EFAULT;
@@ -100,7 +103,8 @@ static bool add_rule(scmp_filter_ctx filter, const struct rule *rule, enum child
 
 bool confine_process(enum child_power power)
 {
-	/* An error instead of a kill, because libraries look for time zones and locales. */
+	/* A forbidden call fails with EPERM instead of killing the child, because libraries try to
+	 * open time zone and locale files. */
 	scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(EPERM));
 	bool is_confined = filter != NULL;
 	for (size_t i = 0; is_confined && i < ARRAY_SIZE(rules); i++)

@@ -1,5 +1,6 @@
-/* The input and the output go through a socket: the unit forbids memory files, because they can be
- * executed. A last message on the channel says that the output is whole, and what it is. */
+/* A parser's input and output go through a socket, because the systemd unit forbids memfd_create,
+ * whose files can be executed. A last message on the child's channel says that the output is
+ * complete, and whether it is a result or an error message. */
 
 #include "base/confined/parser.h"
 
@@ -114,8 +115,8 @@ static struct error *run_once(struct op *op, const struct child_kind *kind,
 	return err;
 }
 
-/* A child may have been killed for reasons of its own, so one early end does not condemn the input.
- */
+/* A child that fails early is run once more, because it may have been killed for a reason that has
+ * nothing to do with the input. */
 struct error *confined_run(struct op *op, const struct child_kind *kind, const struct slice *pieces,
 	size_t count, struct confined_result *ret_result)
 {

@@ -1,12 +1,12 @@
 #pragma once
 
-/* Runs a parser of strangers' data in a confined child of its own. Any thread. */
+/* Runs a parser of untrusted data in a confined child of its own. Thread-safe. */
 
 #include "base/confined/child.h"
 
 struct confined_result {
 	struct slice bytes; /* from the child, so not to be trusted */
-	bool is_refusal;    /* they are the message of the parser's error */
+	bool is_refusal;    /* `bytes` is the parser's error message */
 };
 
 typedef struct error *(*confined_parser)(

@@ -10,7 +10,8 @@
 /* A child's first message is this, or the reason why it cannot start. */
 #define CHILD_IS_READY SLICE("ready")
 
-/* It is followed by the setup, and comes with the channel and the child's other descriptors. */
+/* A request to the spawner. The setup bytes follow it in the same message, which also carries the
+ * child's channel and other descriptors. */
 struct spawn_request {
 	char kind[16];
 	size_t extra_memory;
@@ -20,5 +21,5 @@ NORETURN void spawner_main(const struct child_kind *kinds);
 
 bool kernel_has_seccomp(void);
 
-/* Installs the filter, for good. */
+/* Installs the seccomp filter in the calling process. This cannot be undone. */
 MUST_CHECK bool confine_process(enum child_power power);

@@ -19,17 +19,20 @@
 #include "base/random.h"
 
 #define CHILDREN_MAX 4096
-/* Lets a child pass on the server's last bytes. */
+/* The time between the close of a child's channel and the kill, in which the child can still
+ * forward the server's last bytes. */
 #define GRACE_MS 1000
-/* Of address space, which includes the program and its libraries. */
+/* A child's basic limit on address space, which includes the program and its libraries. */
 #define MEMORY_BASE MIB(512)
 
-/* Defined if a sanitizer is linked in. Those reserve terabytes, and report on standard error. */
+/* This is not NULL if a sanitizer is linked in. Sanitizers reserve terabytes of address space, and
+ * report on standard error. */
 extern void sanitizer_function(void) __asm__("__sanitizer_print_stack_trace") __attribute__((weak));
 
 /* ---- A new child ---- */
 
-/* Leaves the given descriptors from CHILD_CHANNEL on, and a dead end in the standard ones. */
+/* Renumbers the given descriptors from CHILD_CHANNEL upwards, and closes all higher ones. The
+ * standard descriptors get the read end of a pipe that has no writer. */
 static bool arrange_descriptors(struct descriptors given)
 {
 	const int end = CHILD_CHANNEL + (int)given.count;
@@ -38,7 +41,7 @@ static bool arrange_descriptors(struct descriptors given)
 		(!sanitizer_function && dup2(dead[0], STDERR_FILENO) < 0))
 		return false;
 
-	/* In two steps, because one may be where another is to go. */
+	/* Move them in two steps, because one may have the number that another must get. */
 	for (size_t i = 0; i < given.count; i++)
 		given.items[i] = fcntl(given.items[i], F_DUPFD, end);
 	for (size_t i = 0; i < given.count; i++)
@@ -91,11 +94,12 @@ enum { REQUESTS, ENDINGS, FIRST_CHILD };
 static struct pollfd watched[FIRST_CHILD + CHILDREN_MAX];
 static struct {
 	pid_t pid;
-	uint64_t kill_ns; /* 0: the server still uses it */
+	uint64_t kill_ns; /* 0 while the server still uses the child */
 } children[FIRST_CHILD + CHILDREN_MAX];
 static size_t watched_count = FIRST_CHILD;
 
-/* If a request fails, its channel gets the reason in the child's place. */
+/* Reads one request and forks its child. If that fails, the spawner itself sends the reason on the
+ * child's channel. */
 static void spawn(const struct child_kind *kind)
 {
 	static char bytes[sizeof(struct spawn_request) + CHILD_SETUP_MAX];
@@ -150,7 +154,8 @@ static void forget_ended(void)
 		}
 }
 
-/* Returns how long the next poll may wait. */
+/* Kills the children whose channel the server closed GRACE_MS ago. Returns the timeout for the next
+ * poll(). */
 static int kill_abandoned(void)
 {
 	const uint64_t now = clock_monotonic_ns();
