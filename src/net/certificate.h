@@ -1,6 +1,6 @@
 #pragma once
 
-/* What a client gets that asks for a name. Any thread. */
+/* Describes the certificates that the server presents for a given name. Thread-safe. */
 
 #include "net/net.h"
 
@@ -8,7 +8,7 @@ enum certificate_state {
 	CERTIFICATE_OK,
 	CERTIFICATE_EXPIRING, /* less than a third of its lifetime is left */
 	CERTIFICATE_SELF_SIGNED,
-	CERTIFICATE_MISSING, /* none covers the name */
+	CERTIFICATE_MISSING, /* no certificate covers the name */
 };
 
 struct certificate_info {

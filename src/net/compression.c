@@ -87,7 +87,8 @@ static int unpack_to_flush(struct compression *compression)
 	return result;
 }
 
-/* Inflates some input, and whatever did not fit into the last piece. False: that gave no output. */
+/* Inflates at most one piece, including output that zlib still holds from the last call. Returns
+ * false if there was no output. */
 static bool unpack_some(
 	struct compression *compression, struct evbuffer *packed, struct evbuffer *plain)
 {

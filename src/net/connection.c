@@ -62,7 +62,7 @@ struct connection {
 	struct connection *next, **link;
 	struct connection_origin origin;
 	struct peer_address local;
-	struct reactor_task task; /* first starts the connection, later frees it */
+	struct reactor_task task; /* starts the connection, and is reused to free it */
 	struct bufferevent *bev;
 	SSL *ssl; /* owned here, not by `bev`, and freed after it */
 	struct tls *tls;
@@ -78,7 +78,7 @@ struct connection {
 	const char *tls_version, *tls_cipher;
 	uint8_t binding[CHANNEL_BINDING_SIZE];
 	bool has_binding;
-	bool is_exempt; /* from the limit of its address */
+	bool is_exempt; /* it does not count against the limit per address */
 };
 
 struct connection_list {
@@ -181,7 +181,8 @@ static void log_failed_handshake(const struct connection *connection, const char
 			FIELD_U64("port", connection->local.port), FIELD_TEXT("reason", reason));
 }
 
-/* Returns NULL if the client has sent nothing, because a load balancer's check is no failure. */
+/* Returns why the handshake failed, or NULL if the client has sent nothing, as in a load balancer's
+ * health check. */
 static const char *handshake_failure(struct connection *connection)
 {
 	const char *reason = NULL;
@@ -302,7 +303,7 @@ static bool read_on(struct connection *connection)
 	struct evbuffer_iovec room;
 	if (connection->ssl || evbuffer_get_length(input) < LIBEVENT_READ)
 		return true;
-	evbuffer_unfreeze(input, 0); /* libevent keeps it frozen for others */
+	evbuffer_unfreeze(input, 0); /* libevent freezes the buffer's end between its own reads */
 	if (evbuffer_reserve_space(input, READ_SIZE, &room, 1) != 1)
 		abort();
 	ssize_t taken = recv(connection->origin.fd, room.iov_base, room.iov_len, MSG_DONTWAIT);
@@ -459,7 +460,7 @@ static void on_tick(evutil_socket_t fd, short what, void *argument)
 	uint64_t now_ns = clock_monotonic_ns();
 	struct connection *next;
 	for (struct connection *connection = list->first; connection; connection = next) {
-		next = connection->next; /* closing one closes no other */
+		next = connection->next; /* closing a connection leaves `next` valid */
 		const bool is_late = ran_out_of_time(connection, now_ns);
 		if (is_late && connection->phase == PHASE_HANDSHAKE)
 			log_failed_handshake(

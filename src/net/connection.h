@@ -25,7 +25,7 @@ void connection_set_logged_in(struct connection *connection, bool is_logged_in);
 /* Returns the input that has not been consumed, as contiguous bytes. */
 struct slice connection_input(struct connection *connection);
 
-/* It stays open until the `closed` event has returned. */
+/* Returns the socket, which stays open until the `closed` event has returned. */
 int connection_descriptor(const struct connection *connection);
 
 bool socket_has_input(int descriptor);

@@ -133,13 +133,13 @@ struct net {
 	size_t reactor_count;
 	size_t next_reactor;        /* reactor 0's thread */
 	struct listener *listeners; /* reactor 0's thread, once started */
-	struct awaited *awaited;    /* the same */
+	struct awaited *awaited;    /* reactor 0's thread, once started */
 	struct unix_access unix_access;
 	bool binds_for_logins, refuses_logins;
 	int listen_errno; /* the result of apply_refusal */
 	int64_t open;
 	bool started;
-	struct buf taken; /* the addresses of HTTP listeners that others have */
+	struct buf taken; /* the HTTP listen addresses that were in use already */
 
 	struct mutex lock;
 	struct tls *tls; /* under lock */
@@ -264,7 +264,7 @@ void peer_follow_web_server(struct peer_address *peer, struct slice clients, str
 {
 	struct peer_address client;
 	struct slice last = SLICE_NONE;
-	/* Only the last is the web server's own word. */
+	/* The web server has added only the last address; the client could forge the others. */
 	for (struct slice item; slice_split(&clients, ',', &item);)
 		last = item;
 	if (last.len && is_web_server(peer) && is_web_servers_secret(secret) &&
@@ -332,7 +332,8 @@ static void wait_for_bytes(struct awaited *awaited)
 					  .tv_usec = (suseconds_t)(left_us % US_PER_S)});
 }
 
-/* What follows the header is left in the socket, because it may be for TLS. */
+/* Reads only the PROXY header. The bytes after it stay in the socket, because they may begin a TLS
+ * handshake. */
 static void on_header(evutil_socket_t fd, short what, void *argument)
 {
 	struct awaited *awaited = argument;
@@ -356,7 +357,8 @@ static void on_header(evutil_socket_t fd, short what, void *argument)
 		admit(listener, fd, &peer);
 		return;
 	}
-	/* A check of whether the port is open sends nothing. */
+	/* A peer that closes without sending anything has only checked the port, and is not
+	 * logged. */
 	if (bytes.len || is_silent)
 		log_warn(NULL, "proxy-header-missing", FIELD_TEXT("peer", peer.text));
 	close(fd);

@@ -8,8 +8,8 @@
 /* ERR_INVALID names the first item that is not a network. */
 MUST_CHECK struct error *networks_check(struct op *op, struct slice list);
 
-/* The same for a list that gives trust. It also refuses a network that covers much of the Internet,
- * such as /3 for /32. */
+/* As networks_check, for a list of trusted networks. It also refuses a network that covers much of
+ * the Internet, such as a /3 mistyped for a /32. */
 MUST_CHECK struct error *networks_check_trusted(struct op *op, struct slice list);
 
 /* The first item of `list` that shares an address with `others`; empty if there is none. */

@@ -86,7 +86,7 @@ struct error *pem_use_identity(
 	TRY(open_pem(op, certificate_path, &text, &input));
 	bool is_good = use_chain(context, input);
 	BIO_free(input);
-	text_wipe(text); /* the key may be in the same file */
+	text_wipe(text); /* the file may also hold the private key */
 	if (!is_good)
 		return fail(op, "the certificate in", certificate_path);
 	TRY(pem_read_key(op, key_path, &key));

@@ -2,7 +2,7 @@
 
 #include "base/buf.h"
 
-/* With CRLF. */
+/* The maximum length of a version 1 header, including its CRLF. */
 #define LINE_BYTES_MAX 107
 
 static const char signature[] = "\r\n\r\n\0\r\nQUIT\n";

@@ -156,7 +156,8 @@ void reactor_post(struct reactor *reactor, struct reactor_task *task)
 	if (was_empty) {
 		uint64_t one = 1;
 		ssize_t written = write(reactor->wakeup_fd, &one, sizeof(one));
-		(void)written; /* it fails only if the counter is full, which wakes it too */
+		/* A write fails only if the counter is full, and then the reactor wakes anyway. */
+		(void)written;
 	}
 }
 

@@ -17,11 +17,11 @@
 
 struct relayed {
 	struct connection *connection;
-	struct bufferevent *inner; /* our end of the pair */
+	struct bufferevent *inner; /* our end of the socket pair */
 	bool client_ended;
-	bool inside_is_deaf; /* the other end reads no more */
+	bool inside_is_deaf; /* the library has stopped reading its end */
 	struct relay *relay;
-	int given_fd; /* the other end; -1: none yet */
+	int given_fd; /* the library's end; -1: none yet */
 	bool is_tls;
 	bool is_finished;                 /* no longer counted in the relay's `unfinished` */
 	struct relay_successor successor; /* under the relay's lock */
@@ -43,8 +43,8 @@ static void mark_finished(struct relayed *relayed)
 		condition_broadcast(&relay->finished);
 }
 
-/* Returns the successor, if there is one. A newer stream may have the descriptor's number by now.
- */
+/* Frees the stream, and returns its successor if it has one. The map entry is checked before its
+ * removal, because a newer stream may have reused the descriptor's number. */
 static struct relay_successor release(struct relayed *relayed)
 {
 	struct relay *relay = relayed->relay;
@@ -104,7 +104,8 @@ static void on_inner_event(struct bufferevent *inner, short what, void *argument
 	struct relayed *relayed = argument;
 	if (!(what & (BEV_EVENT_EOF | BEV_EVENT_ERROR)))
 		return;
-	/* A response that was given before the whole request was read is still to be relayed. */
+	/* The library has stopped reading, but it may have responded before the end of the request.
+	 * Keep relaying that response. */
 	if (what & BEV_EVENT_WRITING) {
 		relayed->inside_is_deaf = true;
 		return;
@@ -190,7 +191,7 @@ static void on_ended(struct connection *connection)
 	end_inside(relayed);
 }
 
-/* The library has its own timeouts. */
+/* Nothing to do: the library that gets the descriptor has its own timeouts. */
 static void on_tick(struct connection *connection, uint64_t now_ns)
 {
 }

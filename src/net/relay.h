@@ -23,7 +23,7 @@ struct relay {
 
 void relay_init(struct relay *relay);
 
-/* After the net is freed. */
+/* Call it only after the relay's struct net has been freed. */
 void relay_done(struct relay *relay);
 
 /* As net_listen; `relay` outlives the net. */
@@ -42,7 +42,8 @@ struct relay_successor {
 	void *context;
 };
 
-/* These two are for the owner of a descriptor, while it is open. Any thread. */
+/* The next two functions are for the owner of a descriptor from `take`, while it is open. Any
+ * thread may call them. */
 
 /* False also if the client has gone. */
 bool relay_is_tls(struct relay *relay, int fd);

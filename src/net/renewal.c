@@ -4,7 +4,8 @@
 #include "base/log.h"
 #include "net/net_private.h"
 
-/* One check may come between the writes of a key and its certificate. */
+/* The threshold is two failures, because one check may run between the writes of a new key and its
+ * certificate. */
 HEALTH_SIGNAL(files_fail, HEALTH_SERVICE, 2,
 	"a new certificate or key cannot be loaded, so the old ones are still in use; correct the "
 	"files, or the next start will fail",

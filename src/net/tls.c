@@ -64,8 +64,8 @@ static int key_type_of(const SSL_CTX *context)
 	return EVP_PKEY_get_base_id(SSL_CTX_get0_privatekey(context));
 }
 
-/* The contexts whose certificates a client may get that asks for this name, or for none. Each has
- * another type of key, and the first is the one to use. */
+/* Finds the contexts whose certificates may be served for this SNI name, which may be empty, and
+ * returns their number. Each has a different key type, and the first is the one to use. */
 static size_t identities_for(
 	struct tls *tls, struct slice name, SSL_CTX *ret[static NET_KEY_TYPES_MAX])
 {
@@ -89,7 +89,8 @@ static size_t identities_for(
 	return count;
 }
 
-/* OpenSSL then takes the certificate that suits the client's algorithms. */
+/* The SNI callback. It gives the connection every certificate for the name, and OpenSSL then picks
+ * the one that suits the client's algorithms. */
 static int choose_certificate(SSL *ssl, int *alert, void *argument)
 {
 	struct tls *tls = argument;
@@ -269,8 +270,8 @@ uint64_t tls_certificate_end_us(const X509 *certificate)
 	return seconds > 0 ? (uint64_t)seconds * US_PER_S : 1;
 }
 
-/* ACME clients renew when a third of the lifetime is left, so by now that has failed or is manual.
- */
+/* True if less than 14 days and less than a sixth of the lifetime are left. ACME clients renew when
+ * a third is left, so by now the renewal has failed or is done by hand. */
 bool tls_ends_soon(const X509 *certificate)
 {
 	int days, seconds;

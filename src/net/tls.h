@@ -15,7 +15,8 @@ MUST_CHECK struct error *tls_open(struct op *op, struct tls **ret_tls);
 struct tls *tls_ref(struct tls *tls);
 void tls_unref(struct tls *tls);
 
-/* A value that changes when one of the files does: now, and as it was before `tls` read them. */
+/* These return a digest that changes whenever a certificate, key, CA or CRL file does. The first
+ * describes the files now, and the second as they were just before `tls` read them. */
 uint64_t tls_digest_files(struct arena *arena);
 uint64_t tls_files_digest(const struct tls *tls);
 

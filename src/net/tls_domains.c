@@ -16,7 +16,8 @@
 #include "net/pem_file.h"
 #include "net/tls_private.h"
 
-/* A context takes milliseconds to make, so further domains get theirs when a client asks. */
+/* Only this many domains get their SSL_CTX at once, because each takes milliseconds to create. The
+ * others get theirs when a client first asks for them. */
 #define EAGER_DOMAINS_MAX 50
 #define HOST_NAME_SIZE 256
 
@@ -54,7 +55,8 @@ static glob_t find_domain_certificates(struct arena *arena)
 	return found;
 }
 
-/* NULL: it cannot be used. */
+/* Returns the domain's context, which it loads at the first call, or NULL if the certificate cannot
+ * be used. */
 SSL_CTX *tls_domain_context(struct tls *tls, struct domain_certificate *domain)
 {
 	AUTO_LOCK(&tls->lock);
@@ -65,7 +67,7 @@ SSL_CTX *tls_domain_context(struct tls *tls, struct domain_certificate *domain)
 		beside(&op.arena, domain->path, "privkey.pem"), &domain->context);
 	if (err)
 		domain->failure = arena_printf(&tls->arena, "%s", error_chain(&op.arena, err));
-	/* What is left would be taken for an error of the handshake. */
+	/* An error left in OpenSSL's queue would be taken for a failure of the handshake. */
 	ERR_clear_error();
 	return domain->context;
 }
@@ -133,7 +135,8 @@ const char *tls_domain_failure(struct tls *tls, const struct domain_certificate 
 	return domain->failure;
 }
 
-/* As get-certificate groups the names. Empty: it is one of the server's own. */
+/* Returns the hosted domain of a name such as "autoconfig.DOMAIN", as get-certificate groups the
+ * names. Any other name is one of the server's own, and gives an empty result. */
 static struct slice domain_of_web_name(struct slice name)
 {
 	static const char *const labels[] = {"autoconfig.", "autodiscover.", "mta-sts."};

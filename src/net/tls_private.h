@@ -7,7 +7,7 @@
 #include "net/tls.h"
 #include "net/tls_policy.h"
 
-/* The certificate in a folder of "domains". */
+/* A hosted domain's certificate, from a subfolder of the folder "domains". */
 struct domain_certificate {
 	const char *path;
 	X509 *certificate; /* NULL: it cannot be read */
@@ -23,7 +23,8 @@ struct tls {
 	size_t count;
 	struct domain_certificate *domains;
 	size_t domain_count;
-	struct hash_map names; /* in lower case, perhaps with a wildcard -> one of `domains` */
+	/* Lower-case name, perhaps with a wildcard -> element of `domains`. */
+	struct hash_map names;
 	struct tls_policy policy;
 	uint64_t files_digest;
 	unsigned references;
@@ -50,5 +51,5 @@ uint64_t tls_digest_domain_files(struct arena *arena, uint64_t digest);
 struct domain_certificate *tls_domain_for(const struct tls *tls, struct slice name);
 SSL_CTX *tls_domain_context(struct tls *tls, struct domain_certificate *domain);
 
-/* Why the certificate cannot be used; NULL: nothing is known against it. */
+/* Returns why the certificate cannot be used, or NULL if no problem is known. */
 const char *tls_domain_failure(struct tls *tls, const struct domain_certificate *domain);

@@ -52,7 +52,7 @@ static struct error *remove_stale(struct op *op, const struct sockaddr_un *addre
 	return errno == ENOENT ? NULL : file_fail(op, "listen on", path);
 }
 
-/* No client can connect before the owner and the mode are set. */
+/* listen() comes last, so that no client can connect before the owner and the mode are set. */
 static struct error *bind_and_listen(
 	struct op *op, int fd, const struct sockaddr_un *address, const struct unix_access *access)
 {
@@ -62,7 +62,8 @@ static struct error *bind_and_listen(
 	umask(before);
 	if (bound < 0)
 		return file_fail(op, "listen on", path);
-	/* The systemd unit denies the call, even one that changes nothing. */
+	/* Call lchown() only if needed, because the systemd unit denies even a call that changes
+	 * nothing. */
 	bool changes_owner = access->owner != (uid_t)-1 || access->group != (gid_t)-1;
 	if (changes_owner && lchown(path, access->owner, access->group) < 0)
 		return file_fail(op, "set the owner and group of", path);

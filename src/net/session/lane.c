@@ -28,9 +28,9 @@ struct worker {
 	pthread_t thread;
 	struct worker *next_idle; /* under the queue's lock */
 	struct lane_task *given;  /* handed to an idle worker; NULL: it must exit */
-	bool was_spare;           /* no other was idle when it was given its task */
+	bool was_spare;           /* it was the only idle worker when it got its task */
 	struct uuid account;      /* of its last task, which may be freed by now */
-	uint64_t tenant;          /* likewise */
+	uint64_t tenant;          /* of the same task */
 	sem_t wake;
 };
 
@@ -39,13 +39,13 @@ struct backlog {
 	struct lane_task *first, *last;
 };
 
-/* What one account has in a lane. */
+/* One account's tasks in a lane. */
 struct share {
 	size_t admitted; /* tasks that are not in this backlog */
 	struct backlog backlog;
 };
 
-/* Never has both queued tasks and idle workers. */
+/* A lane. It never has queued tasks and idle workers at the same time. */
 struct lane_queue {
 	struct mutex lock;
 	struct lane_task *first, **last; /* under lock */
@@ -66,9 +66,9 @@ static struct lane_queue queues[LANE_COUNT];
 
 static void *work(void *argument);
 
-/* With the lock held. A worker that is about to be busy leaves a spare one behind. The submitter
- * does not start it, because a thread inherits its creator's priority. If the system has no thread
- * left, tasks wait for the running workers. */
+/* Starts a spare worker unless one is idle. The caller is a worker that is about to be busy, and
+ * holds the lock. A task's submitter never calls this, because a thread inherits its creator's
+ * priority. If the system has no thread left, tasks wait for the running workers. */
 static void ensure_spare(struct lane_queue *queue)
 {
 	if (queue->idle || queue->has_starting || queue->stopping ||
@@ -84,7 +84,8 @@ static void ensure_spare(struct lane_queue *queue)
 	queue->running_count += queue->has_starting;
 }
 
-/* The first idle worker stays as the spare. One that is not listed has just been given a task. */
+/* Takes an idle worker off the idle list, so that its thread can end. Returns false for the first
+ * one on the list, which stays as the spare, and for one that has just been given a task. */
 static bool retire(struct worker *worker)
 {
 	struct lane_queue *queue = worker->queue;
@@ -99,7 +100,8 @@ static bool retire(struct worker *worker)
 	return false;
 }
 
-/* False if the worker has retired. A jump of the clock changes only when it does. */
+/* Returns false if the worker has retired. The timeout uses the realtime clock, which is harmless:
+ * a jump only makes the worker retire earlier or later. */
 static bool wait_for_task(struct worker *worker)
 {
 	while (sem_timedwait(
@@ -168,8 +170,9 @@ static void admit_for_tenant(struct lane_queue *queue, struct lane_task *task)
 	admit_backlog(queue, tenant);
 }
 
-/* False: the account has its share, so the task waits for one of the account's own. A tenant has
- * at most half of the lane, so its accounts have their part of that half. */
+/* Returns false if the account has used up its share; the task then waits until another of the
+ * account's tasks ends. An account of a tenant gets half the usual share, because a tenant has at
+ * most half of the lane. */
 static bool admit_for_account(struct lane_queue *queue, struct lane_task *task)
 {
 	if (uuid_is_nil(task->account))
@@ -195,7 +198,7 @@ static void admit(struct lane_queue *queue, struct lane_task *task)
 		admit_for_tenant(queue, task);
 }
 
-/* The worker's last task has ended. */
+/* Releases the shares that the worker's finished task held, and admits waiting tasks. */
 static void release(struct lane_queue *queue, const struct worker *worker)
 {
 	if (!queue->share_max)
@@ -283,7 +286,8 @@ static void *work(void *argument)
 		worker->account = task->account;
 		worker->tenant = task->tenant;
 		task->run(task);
-		suspect_end_reading(NULL); /* a long command goes on in another thread */
+		/* A command that returned STEP_MORE may continue on another thread. */
+		suspect_end_reading(NULL);
 	}
 	return NULL;
 }
@@ -326,7 +330,7 @@ static void queue_join(struct lane_queue *queue)
 	free(queue->workers);
 }
 
-/* With remote stores, more threads pay: a waiting thread is cheap, and concurrent requests are
+/* Remote stores get more threads, because a waiting thread is cheap and concurrent requests are
  * batched. A group commit cannot have more changes than there are threads to submit them. */
 static uint64_t threads_of(enum lane lane, bool waits)
 {
@@ -361,7 +365,8 @@ void lanes_stop(void)
 		queue_stop(&queues[i]);
 	for (size_t i = 0; i < LANE_COUNT; i++)
 		queue_join(&queues[i]);
-	/* Only now, because a thread of one lane may have been submitting to another. */
+	/* Free the queues only after all threads have ended, because a thread of one lane may
+	 * submit to another. */
 	for (size_t i = 0; i < LANE_COUNT; i++) {
 		hash_map_done(&queues[i].shares);
 		hash_map_done(&queues[i].backlogs);

@@ -23,7 +23,7 @@ struct lane_task {
 	/* The account that it works for; nil: none. One account gets only a part of a lane's
 	 * threads. */
 	struct uuid account;
-	uint64_t tenant; /* whose share it takes, as in base/fair_share.h */
+	uint64_t tenant; /* the tenant's key, as in base/fair_share.h */
 };
 
 /* Starts each lane with one thread; more start and end with the load. `waits`: the stores are

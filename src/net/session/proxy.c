@@ -107,7 +107,8 @@ static void read_sides(struct proxy *proxy, bool reads_client, bool reads_server
 		bufferevent_disable(proxy->server, EV_READ);
 }
 
-/* Nothing is read meanwhile, so what waits is older than the answer, however late that comes. */
+/* Has a worker call `may_go_on`. Neither side is read meanwhile, so the buffered data is older than
+ * the answer, however late that comes. */
 static void begin_check(struct proxy *proxy)
 {
 	read_sides(proxy, false, false);

@@ -1,6 +1,6 @@
 #pragma once
 
-/* What the list of sessions tells code that serves none. */
+/* Queries about this node's sessions, for code outside the protocol front ends. */
 
 #include "base/uuid.h"
 

@@ -492,8 +492,8 @@ static bool begin_short(struct session *session)
 {
 	AUTO_LOCK(&session->lock);
 	enum lane lane;
-	/* While `attention` is posted it is linked into the reactor's queue, and the caller could
-	 * not use it. */
+	/* The caller will pass `attention` to session_attended itself, which it cannot do while
+	 * that task is in the reactor's queue. */
 	if (session->attention_posted || session->draining || session->expected ||
 		next_work(session, &lane) != WORK_COMMAND || !is_next_short(session))
 		return false;
@@ -627,7 +627,8 @@ void session_follow_web_server(struct session *session, struct slice client, str
 	bool is_loopback = session->peer.is_loopback;
 	if (!session->idle_is_known)
 		peer_follow_web_server(&session->peer, client, secret);
-	/* Whether a password may come without TLS depends on the connection. */
+	/* Keep the connection's own is_loopback, which decides whether a password may be sent
+	 * without TLS. */
 	session->peer.is_loopback = is_loopback;
 }
 

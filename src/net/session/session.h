@@ -136,8 +136,8 @@ struct protocol {
 	struct slice say_expired;      /* the credential of the login has expired */
 	struct slice say_too_big;      /* FRAME_MORE with max_input bytes unconsumed */
 
-	const uint64_t *idle_timeout_ms;         /* signed in */
-	const uint64_t *unknown_idle_timeout_ms; /* before the login; NULL: the same */
+	const uint64_t *idle_timeout_ms;         /* after the login */
+	const uint64_t *unknown_idle_timeout_ms; /* before the login; NULL: as after it */
 };
 
 /* Binds comma-separated `addresses`, such as "127.0.0.1:2143, [::1]:2143", for a protocol. NULL or
@@ -212,8 +212,8 @@ bool session_has_hung_up(struct session *session);
 
 enum client_presence {
 	CLIENT_PRESENT,
-	CLIENT_CLOSED,            /* its sending side, after the running command */
-	CLIENT_CLOSED_AFTER_MORE, /* after further commands, as a script does */
+	CLIENT_CLOSED,            /* it closed its sending side after the running command */
+	CLIENT_CLOSED_AFTER_MORE, /* it sent further commands before closing, as a script does */
 };
 
 /* Asks the socket, so it is current but costs a system call. Thread-safe. */
@@ -265,8 +265,8 @@ bool session_is_signed_in(const struct session *session);
 MUST_CHECK bool session_auth_failed(struct session *session, struct slice user_name);
 void session_auth_succeeded(struct session *session);
 
-/* Counts the next steps of a session without a login against the part of the lanes that this
- * account and its tenant have. Nil and 0 end that. */
+/* Charges the next steps of a session without a login to the lane shares of this account and
+ * tenant. A nil account and tenant 0 end that. */
 void session_work_for(struct session *session, struct uuid account, uint64_t tenant);
 
 /* Before session_sign_in: the account's tenant, as a key of base/fair_share.h. */

@@ -67,7 +67,8 @@ struct session {
 	uint64_t second_began_ns;
 	uint64_t commands_this_second;
 	uint64_t last_command_ns; /* when the last command was complete */
-	/* Framing has paused since then, so the next command may have arrived with it. */
+	/* Framing has paused since last_command_ns, so the next command may have arrived together
+	 * with the last one. */
 	bool was_barred;
 	struct reactor_task hold_over;
 
@@ -82,7 +83,7 @@ struct session {
 	size_t binding_size;
 	bool signed_in;
 	bool is_compressed;
-	struct proxy *proxy; /* the reactor's once `is_proxied` is set */
+	struct proxy *proxy; /* owned by the reactor once `is_proxied` is set */
 	char *refusal;       /* heap; see proxy.h */
 	bool has_refusal;
 	struct uuid account;
@@ -109,7 +110,7 @@ struct session {
 	bool gone;      /* the connection is closed */
 	bool hung_up;   /* the client has closed its sending side */
 	bool is_left;   /* see session_is_left */
-	bool has_input; /* had arrived behind the last framed command */
+	bool has_input; /* more input followed the last framed command */
 	bool draining;
 	bool has_expired;  /* it is draining because of login_expires_us */
 	bool disconnected; /* its access was revoked, so the output of its steps is discarded */
@@ -184,5 +185,5 @@ void session_on_closed(struct connection *connection);
 
 /* proxy.c: starts the proxy, or continues it after a check. On the reactor's thread. */
 void proxy_attend(struct session *session);
-/* If the session has one, it must not be running. */
+/* Frees the session's proxy, if it has one. The proxy must not be running. */
 void proxy_free(struct session *session);

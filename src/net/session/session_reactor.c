@@ -115,7 +115,8 @@ static void end_with(struct session *session, struct slice words)
 	AUTO_LOCK_SESSION(session);
 	if (session->closing)
 		return;
-	/* They would become part of a message that is half sent. */
+	/* Omit the words if a response is partly sent, because the client would take them for part
+	 * of it. */
 	session->last_words = session->current && session->unsent ? SLICE_NONE : words;
 	session->closing = true;
 	session_schedule(session);
@@ -147,7 +148,7 @@ static bool frame_once(struct session *session)
 	struct slice input = connection_input(session->connection);
 	struct frame frame;
 	if (!framer_guard_feed(session->protocol, session->framer, now.mode, input, &frame)) {
-		/* A closing session frames nothing more. */
+		/* The framer is not used again, because a closing session frames nothing. */
 		queued_free(session->framing);
 		session->framing = NULL;
 		end_with(session, SLICE_NONE);
@@ -255,7 +256,8 @@ static struct orders take_orders(struct session *session)
 	orders.end_compression = session->ending_compression;
 	session->compressing = session->ending_compression = false;
 	orders.proxy = session->is_proxied;
-	/* They might land in the middle of the other server's reply. */
+	/* A proxied session gets no last words, which might land in the middle of the other
+	 * server's reply. */
 	orders.last_words = orders.proxy ? SLICE_NONE : session->last_words;
 	session->last_words = SLICE_NONE;
 	return orders;
@@ -325,8 +327,8 @@ static bool must_reset(struct session *session, const struct orders *orders)
 static void follow_orders(struct session *session)
 {
 	struct orders orders = take_orders(session);
-	/* After take_orders has cleared attention_posted, so that a response which is delayed from
-	 * now on posts again. */
+	/* This must come after take_orders has cleared attention_posted, so that a response which
+	 * is delayed from now on posts `attention` again. */
 	begin_hold(session);
 	if (must_reset(session, &orders))
 		connection_abort(session->connection);
