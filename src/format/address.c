@@ -14,7 +14,7 @@
 struct parser {
 	struct arena *arena;
 	struct slice rest;
-	struct slice comment; /* the last one seen: "user@host (Name)" */
+	struct slice comment; /* the last comment seen, as in "user@host (Name)" */
 	struct address_list *list;
 	bool in_group;
 };

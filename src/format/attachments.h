@@ -21,7 +21,7 @@ typedef bool (*attachment_visitor)(void *context, struct arena *arena, struct sl
 void attachments_visit(struct arena *arena, struct slice message,
 	const struct attachment_rules *rules, attachment_visitor visit, void *context);
 
-/* Would attachments_visit find any? */
+/* Would attachments_visit() find any attachment? */
 bool attachments_are_there(
 	struct arena *arena, struct slice message, const struct attachment_rules *rules);
 

@@ -24,7 +24,8 @@ size_t client_setup_names(struct arena *arena, const struct client_setup *setup,
 	return count;
 }
 
-/* The client fills in the placeholders. Thunderbird for Android refuses one in the id. */
+/* The client fills in placeholders such as %EMAILDOMAIN%. The provider's id is the host name,
+ * because Thunderbird for Android refuses a placeholder there. */
 const char *client_setup_autoconfig(struct arena *arena, const struct client_setup *setup)
 {
 	/* In the order of preference. */
@@ -96,7 +97,8 @@ static void put_apple_payload(struct arena *arena, struct buf *out, struct slice
 		"    <key>PayloadUUID</key><string>%s</string>\n"
 		"    <key>PayloadDisplayName</key><string>Mail on " SLICE_FMT "</string>\n",
 		type, id, SLICE_ARG(host));
-	/* A profile replaces an installed one that has its identifier. */
+	/* A profile replaces any installed one with the same identifier, so the identifier includes
+	 * the host and the address. */
 	struct buf identifier = buf_in(arena);
 	buf_printf(&identifier, SLICE_FMT ".%s", SLICE_ARG(host), type);
 	if (login)
@@ -168,8 +170,8 @@ const char *client_setup_apple_profile(
 	return arena_cstr(arena, buf_as_slice(&out));
 }
 
-/* The text of the element EMailAddress, if it can stand in XML as it is. Clients differ in its case
- * and its namespace prefix. */
+/* Returns the text of the request's EMailAddress element, or nothing if it would need escaping in
+ * XML. Clients differ in the element's case and namespace prefix. */
 static struct slice requested_address(struct slice request)
 {
 	const struct slice tag = SLICE("EMailAddress>");
@@ -194,7 +196,7 @@ static void put_protocol(struct buf *out, const struct client_setup *setup, cons
 		"        <Server>" SLICE_FMT "</Server>\n"
 		"        <Port>%u</Port>\n",
 		type, SLICE_ARG(setup->host), best_port(setup, with_tls));
-	/* Without it, Outlook would log in with the local part alone. */
+	/* Without LoginName, Outlook would log in with the local part alone. */
 	if (login.len)
 		buf_printf(out, "        <LoginName>" SLICE_FMT "</LoginName>\n", SLICE_ARG(login));
 	buf_printf(out,

@@ -1,7 +1,7 @@
 #pragma once
 
-/* What mail programs need to know of this server, and the files in which they get it. Pure, any
- * thread. */
+/* The server settings that mail clients need, and the autoconfiguration files that carry them.
+ * Pure, any thread. */
 
 #include "base/arena.h"
 
@@ -26,7 +26,8 @@ struct client_setup {
 
 #define CLIENT_NAMES_MAX 3
 
-/* The names below `domain` under which the HTTPS listener is looked for. Returns their number. */
+/* Lists the names under which clients look for the HTTPS listener, such as autoconfig.DOMAIN and
+ * mta-sts.DOMAIN. Returns their number. */
 size_t client_setup_names(struct arena *arena, const struct client_setup *setup,
 	struct slice domain, struct slice ret_names[static CLIENT_NAMES_MAX]);
 

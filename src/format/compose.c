@@ -16,7 +16,7 @@
 #define ENCODED_BYTES_MAX 39 /* gives an encoded word of 64 characters */
 #define MESSAGE_ID_MAX 250
 
-/* Valid UTF-8 on one line. */
+/* Returns the text as valid UTF-8 on one line. */
 static struct slice one_line(struct arena *arena, struct slice text)
 {
 	if (!utf8_is_valid(text))
@@ -99,7 +99,8 @@ static bool needs_encoding(struct slice word)
 void compose_field(struct buf *out, struct slice name, struct slice text)
 {
 	text = one_line(out->arena, text);
-	/* Only the stretch that needs it is encoded, so an address after a name stays readable. */
+	/* Only the words from the first to the last that need encoding are encoded, so an address
+	 * after a name stays readable. */
 	size_t start = text.len, end = text.len;
 	for (struct slice rest = text; rest.len;) {
 		size_t at = text.len - rest.len;

@@ -20,7 +20,7 @@ void compose_script_field(struct buf *out, struct slice name, struct slice text)
 /* The address must be valid. */
 void compose_mailbox(struct buf *out, const char *name, struct mailbox mailbox);
 
-/* Mailboxes that belong to no group if the name is empty. */
+/* A group in an address list. If `name` is empty, the members are written without a group. */
 struct mailbox_group {
 	struct slice name;
 	const struct mailbox *members;
@@ -31,7 +31,8 @@ struct mailbox_group {
 void compose_groups(
 	struct buf *out, struct slice name, const struct mailbox_group *groups, size_t count);
 
-/* A structured field of words that are safe as they are. It is folded between them. */
+/* Writes a structured field from words that need no quoting or encoding, and folds it between
+ * them. */
 void compose_words(struct buf *out, struct slice name, const struct slice *words, size_t count);
 
 /* Can SMTP carry these lines as they are, given 8BITMIME? */
@@ -43,8 +44,8 @@ void compose_body(struct buf *out, struct slice text);
 /* The content fields, the empty line and the body of a part of this text type. */
 void compose_text(struct buf *out, const char *type, struct slice text);
 
-/* The same from a MIME entity that a script supplies. Only its Content- fields are copied. Returns
- * NULL, or a static text that says what is wrong. */
+/* As compose_text(), for a MIME entity that a script supplies. Only its Content- fields are copied.
+ * Returns NULL, or a static text that says what is wrong. */
 MUST_CHECK const char *compose_entity(struct buf *out, struct slice entity);
 
 /* Takes the next well-formed "<id>" off a Message-ID or References value; empty at the end. */

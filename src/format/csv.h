@@ -13,18 +13,18 @@ struct csv {
 };
 
 struct csv_record {
-	size_t line; /* on which it begins, from 1 */
+	size_t line; /* the line on which the record begins, from 1 */
 	struct slice cells[CSV_CELLS_MAX];
-	size_t count; /* up to the last that is not empty */
+	size_t count; /* the number of cells, without empty ones at the end */
 };
 
 /* Spaces around a cell count only inside quotes. ERR_INVALID names the line. */
 MUST_CHECK struct error *csv_next(struct op *op, struct csv *csv, struct csv_record *ret_record);
-/* Finds the header among the first lines, and so skips titles. The separator is the one with which
- * `read` accepts a line; `csv` begins at that line. */
+/* csv_find_header() tries the first lines with each possible separator, until `read` accepts one as
+ * the header. That skips title lines. The `csv` passed to `read` begins at the line being tried. */
 typedef bool (*csv_header_reader)(struct op *op, struct csv csv, void *context);
 bool csv_find_header(struct op *op, struct slice text, csv_header_reader read, void *context);
-/* Files that were joined repeat their header, which this finds. */
+/* Compares two records, to recognise the repeated header in concatenated files. */
 bool csv_records_equal(const struct csv_record *a, const struct csv_record *b);
-/* Also removes the invisible characters that come with text copied from a web page. */
+/* Trims white space, and the invisible characters that come with text copied from a web page. */
 struct slice csv_trim(struct slice text);

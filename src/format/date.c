@@ -97,7 +97,7 @@ static void skip_space(struct slice *text)
 	}
 }
 
-/* Up to `most` digits at the front. */
+/* Takes a number of up to `most` digits off the front of the text. */
 static bool take_number(struct slice *text, size_t most, unsigned *ret_value, size_t *ret_digits)
 {
 	size_t digits = 0;
@@ -148,11 +148,11 @@ static int32_t named_zone(struct slice name)
 	for (size_t i = 0; i < ARRAY_SIZE(zones); i++)
 		if (slice_equal_nocase(name, zones[i].name))
 			return zones[i].hours * 60;
-	/* UT, GMT, and all that RFC 5322 4.3 counts as -0000. */
+	/* UT, GMT and unknown zones count as UTC (RFC 5322 4.3). */
 	return 0;
 }
 
-/* "+0130"; false for what is no such zone. */
+/* Takes a numeric zone such as "+0130" off the text. Returns false if there is none. */
 static bool take_offset(struct slice *text, int32_t *ret_minutes)
 {
 	bool west = text->len && AT(*text, 0) == '-';
@@ -170,7 +170,7 @@ static bool take_offset(struct slice *text, int32_t *ret_minutes)
 
 static int64_t full_year(unsigned year, size_t digits)
 {
-	/* RFC 5322 4.3 */
+	/* RFC 5322 4.3 defines the years with two and three digits. */
 	if (digits == 2)
 		return year < 50 ? 2000 + (int64_t)year : 1900 + (int64_t)year;
 	return digits == 3 ? 1900 + (int64_t)year : (int64_t)year;

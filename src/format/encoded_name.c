@@ -2,7 +2,7 @@
 
 #include "base/buf.h"
 
-/* Has the word the form =?...?=, without a character that could end an address within it? */
+/* Is the word an encoded word (=?...?=) without any character that could end an address? */
 static bool is_plain_encoded_word(struct slice word)
 {
 	for (size_t i = 0; i < word.len; i++)
@@ -18,7 +18,7 @@ struct slice encoded_names_mask(struct arena *arena, struct slice value)
 	struct buf copy = buf_in(arena);
 	buf_append(&copy, value);
 	bool is_name = false;
-	/* Backwards, because the "<" that follows makes the words a name. */
+	/* Scan backwards, because only a "<" after the words shows that they are a display name. */
 	for (size_t end = value.len; end;) {
 		size_t start = end;
 		while (start && !strchr(" \t\r\n<>,", AT(value, start - 1)))

@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 
-/* Mail programs leave an @ unencoded in an encoded display name. This replaces it in the value of
- * an address field, so that the name does not pass for another author. */
+/* Returns an address field's value with each @ in an encoded display name replaced by "_". Mail
+ * programs leave the @ unencoded there, and the name would then be parsed as a further author's
+ * address. */
 struct slice encoded_names_mask(struct arena *arena, struct slice value);

@@ -10,7 +10,8 @@ static struct slice after(struct slice text, struct slice mark)
 
 struct slice james_repository_name(struct arena *arena, struct slice url)
 {
-	/* The rest of a URL is a setting of James's store, and may include a password. */
+	/* Keep only the URL's path. The rest configures James's store, and may include a
+	 * password. */
 	struct slice part, path = after(after(url, SLICE("://")), SLICE("var/mail/"));
 	while (slice_find_char(path, '@') < path.len)
 		path = after(path, SLICE("@"));

@@ -6,7 +6,7 @@
 
 #define MESSAGE_ID_MAX_BYTES 255
 
-/* A stored summary answers for these names. Adding one requires a new SUMMARY_FORMAT, and
+/* The header fields that a stored summary contains. Adding one requires a new SUMMARY_FORMAT, and
  * SUMMARY_FORMAT_DETAILS with it. */
 static const struct slice names[] = {SLICE_INIT("From"), SLICE_INIT("To"), SLICE_INIT("Cc"),
 	SLICE_INIT("Bcc"), SLICE_INIT("Subject"), SLICE_INIT("Date"), SLICE_INIT("Sender"),

@@ -5,7 +5,8 @@
 #define REASON_MAX 200
 #define WITHHELD "(the reply may repeat the credentials)"
 
-/* A quoted string has backslashes that the secret lacks. */
+/* Removes backslashes, so that the secret is also found where a server has escaped it in a quoted
+ * string. */
 static struct slice without_backslashes(struct arena *arena, struct slice text)
 {
 	struct buf rest = buf_in(arena);
@@ -15,7 +16,8 @@ static struct slice without_backslashes(struct arena *arena, struct slice text)
 	return buf_as_slice(&rest);
 }
 
-/* Words have no capital letter behind a small one, which base64 soon has. */
+/* Looks for a run of 16 base64 characters in which a capital letter follows a lower-case one. That
+ * is rare in words, and usual in base64. */
 static bool has_base64(struct slice text)
 {
 	size_t run = 0;

@@ -111,7 +111,8 @@ static bool starts_with_separator(struct slice text, bool follows_empty_line)
 		return (!sender.len || slice_equal(sender, SLICE("-"))) &&
 		       (starts_with_two_fields(text) ||
 			       slice_starts_with(text, SLICE("X-Mozilla-")));
-	/* A sentence may be followed by one line such as "Note: ...", so it needs a second. */
+	/* A sentence that begins with "From " may be followed by a line such as "Note: ...". So
+	 * unless the text after "From " looks like a sender, two header fields must follow. */
 	return slice_find_char(sender, ' ') == sender.len ||
 	       slice_starts_with(sender, SLICE("- ")) ||
 	       slice_find_char(sender, '@') < slice_find_char(sender, ' ') ||
@@ -200,7 +201,8 @@ static bool take_counted(struct slice *rest, struct slice *ret_body)
 		       take_length(rest, header + length_with_crlf(body, length), ret_body));
 }
 
-/* A patch is a message of its own only in a series of patches. Elsewhere it was pasted. */
+/* Takes the text up to the next separator. The "From " line of a git patch separates only if this
+ * message is a patch too; otherwise the patch was pasted into the body. */
 static struct slice take_to_separator(struct slice *rest, bool is_patch)
 {
 	struct slice body = slice_of(rest->ptr, 0);
@@ -211,7 +213,7 @@ static struct slice take_to_separator(struct slice *rest, bool is_patch)
 		empty_line = lex_without_line_break(line).len ? 0 : line.len;
 		body.len += line.len;
 	}
-	/* The empty line is a separator, also at the end of the file. */
+	/* The last empty line belongs to the separator, also at the end of the file. */
 	body.len -= empty_line;
 	return body;
 }
@@ -275,7 +277,7 @@ struct slice lines_with_crlf(struct arena *arena, struct slice bytes)
 struct maildir_name maildir_name_parse(struct slice file)
 {
 	size_t at = slice_find(file, SLICE(":2,"));
-	/* File systems that forbid the colon get one of these instead. */
+	/* On file systems that forbid the colon, ";" or "!" takes its place. */
 	if (at == file.len)
 		at = MIN_OF(slice_find(file, SLICE(";2,")), slice_find(file, SLICE("!2,")));
 	struct slice flags = slice_from(file, at + 3);

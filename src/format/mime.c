@@ -10,8 +10,8 @@ struct scan {
 	struct slice message;
 	struct mime_part *root;
 	struct mime_part *current; /* innermost open part */
-	size_t at;                 /* start of the current line */
-	uint64_t lines;            /* line breaks before it */
+	size_t at;                 /* the offset of the current line */
+	uint64_t lines;            /* the line breaks before the current line */
 	uint32_t part_count;
 	bool in_header;
 };
@@ -75,7 +75,8 @@ static void set_boundary(struct scan *scan, struct mime_part *part)
 {
 	struct slice boundary =
 		mime_parameter_bytes(scan->arena, part->parameters, SLICE("boundary"));
-	/* The delimiter's trailing white space is padding, so the parameter's is too. */
+	/* White space at the end of a delimiter line is padding, so it is ignored in the boundary
+	 * parameter too. */
 	if (boundary.len <= BOUNDARY_MAX)
 		part->boundary = slice_trim(boundary);
 }

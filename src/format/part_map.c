@@ -11,14 +11,16 @@
 
 /* ---- Making ---- */
 
-/* Without branches or a table, so that the compiler counts many at once. */
+/* This has no branches and no table, so that the compiler can vectorise the loop that counts
+ * digits. */
 static unsigned is_base64_digit(uint8_t c)
 {
 	return (unsigned)((uint8_t)((c | 32) - 'a') < 26) | (unsigned)((uint8_t)(c - '/') < 11) |
 	       (unsigned)(c == '+');
 }
 
-/* It ends after a group of four. Padding changes how the rest is read, so none may precede it. */
+/* Returns the length of the next segment, which ends after a whole group of four digits. It stops
+ * before any padding, because padding changes how the rest is decoded. */
 static size_t base64_segment(struct slice text, size_t *ret_decoded)
 {
 	const uint8_t *bytes = (const uint8_t *)text.ptr;
@@ -67,7 +69,8 @@ static bool is_large(const struct mime_part *part)
 
 static enum part_use use_of(struct arena *arena, struct slice message, const struct mime_part *part)
 {
-	/* The scanner hides the type of an attached message that it does not open. */
+	/* Read the declared type from the header, because the scanner reports an attached message
+	 * that it does not open as application/octet-stream. */
 	struct mime_part declared = {0};
 	if (!is_large(part))
 		return PART_NEVER_LEFT_OUT;

@@ -8,7 +8,8 @@
 /* A smaller message has no stored map: it is read whole. */
 #define PART_MAP_FROM KIB(64)
 
-/* Who reads the body of a part. Each reader also needs those after its own. */
+/* What a part's body is needed for. A reader that needs one kind of part also needs all later
+ * kinds. */
 enum part_use {
 	PART_FILE,
 	PART_ATTACHED_TEXT, /* search reads it, but it is not the message's text */
@@ -24,7 +25,8 @@ struct mapped_part {
 	/* An encoded body as segments that decode by themselves: for each, its length and its
 	 * decoded length as varints. */
 	struct slice segments;
-	/* The bytes up to the next large body or the end, if they are few: it spares a read. */
+	/* The bytes between this body and the next large one or the end of the message, if they are
+	 * few. Storing them here saves a read. */
 	struct slice after;
 };
 
@@ -40,8 +42,8 @@ static inline const struct mapped_part *mapped_part_of(const struct mime_part *m
 
 struct slice part_map_make(struct arena *arena, struct slice message);
 
-/* Borrows from the bytes. False: they are no map of a message of this size under today's
- * mime_limits. */
+/* Parses a stored map, which borrows from `bytes`. Returns false if they are not the map of a
+ * message of this size under the current mime_limits. */
 bool part_map_read(
 	struct arena *arena, struct slice bytes, uint64_t size, struct part_map *ret_map);
 
@@ -49,13 +51,13 @@ bool part_map_read(
 struct abridged {
 	struct slice bytes;
 	struct omission {
-		size_t at; /* of that byte */
+		size_t at; /* the offset of the byte that replaces the body */
 		const struct mapped_part *part;
 	} * omissions;
 	size_t omission_count;
 };
 
-/* The offset in the whole message for one in the abridged bytes. */
+/* Converts an offset in the abridged bytes to one in the whole message. */
 uint64_t abridged_offset(const struct abridged *message, size_t offset);
 
 /* For a part scanned from the abridged bytes, these return the values for the whole message. */

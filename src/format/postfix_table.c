@@ -57,7 +57,8 @@ static struct slice without_quotes(struct slice word)
 	return is_quoted ? slice_range(word, 1, word.len - 1) : word;
 }
 
-/* A name at the old server itself becomes one without a domain. */
+/* Removes a leading backslash and a trailing "@localhost", which both mean a local user of the old
+ * server. */
 static struct slice plain_address(struct slice word)
 {
 	const struct slice local = SLICE("@localhost");
@@ -88,7 +89,8 @@ static struct error *drop_names(struct op *op, struct slice rest, struct slice *
 	while ((rest = slice_trim(rest)).len) {
 		char first = AT(rest, 0);
 		size_t end;
-		/* A remark after the targets is no comment to Postfix, but was meant as one. */
+		/* Ignore a "#" remark after the targets. Postfix does not take it for a comment,
+		 * but its author did. */
 		if (first == '#' && (rest.len == 1 || is_blank(AT(rest, 1))))
 			break;
 		if (first == '(') {
@@ -156,7 +158,8 @@ static struct error *check_row(struct op *op, struct hash_map *names, struct she
 	return read_targets(op, row);
 }
 
-/* A line that names a domain only declares it, which its addresses do as well. */
+/* Drops the lines that only declare a virtual domain, if an address in that domain implies it
+ * anyway. It checks the other rows. */
 static void keep_mappings(struct op *op, struct user_sheet *sheet)
 {
 	struct hash_map domains = {0}, names = {0};

@@ -36,8 +36,9 @@ static bool is_attachment(const struct mime_part *part)
 		return false;
 	if (slice_equal_nocase(part->disposition, SLICE("attachment")))
 		return true;
-	/* Otherwise it is what a reader neither shows in line nor processes itself. Apple Mail
-	 * marks its files as inline, and gives pictures a Content-ID that nothing refers to. */
+	/* Any other part is an attachment unless a mail client shows it inline or processes it
+	 * itself. Apple Mail marks its attachments as inline, and gives pictures a Content-ID that
+	 * nothing refers to. */
 	bool has_name = has_parameter(part->parameters, SLICE("name*")) ||
 			has_parameter(part->disposition_parameters, SLICE("filename*"));
 	bool is_related =

@@ -8,7 +8,8 @@
 /* Increase it whenever mime_summarise changes its result for some message. The task `summaries`
  * then rebuilds the stored ones, which are served unchanged until then. */
 #define SUMMARY_FORMAT 6
-/* The preview, the references, the list fields and has_attachment of older ones are not used. */
+/* In a summary of an older format than this, the preview, the references, the list fields and
+ * has_attachment are not used. */
 #define SUMMARY_FORMAT_DETAILS 5
 /* What clients are shown has not changed since this format. Format 3 added message_id_hash. */
 #define SUMMARY_FORMAT_SHOWN 2
@@ -21,8 +22,8 @@ struct message_summary {
 	struct slice bodystructure;
 	int64_t sent_at;          /* seconds since 1970 of the Date field; 0 without one */
 	uint64_t message_id_hash; /* of the Message-ID without brackets; 0 without one */
-	/* These four are protocol-neutral. Of a stored summary, message_details_find() fills them.
-	 */
+	/* The next four members are protocol-neutral. For a stored summary, message_details_find()
+	 * fills them in. */
 	struct slice preview;     /* UTF-8 */
 	struct slice references;  /* see header_references() */
 	struct slice list_fields; /* see list_fields_pick() */

@@ -13,7 +13,8 @@
 #include "format/text/charset.h"
 
 #define NAME_MAX_BYTES 500
-/* A smaller number without a unit was hardly meant as bytes. */
+/* A quota without a unit must be at least this, because a smaller number is unlikely to mean
+ * bytes. */
 #define BARE_QUOTA_MIN 1000000
 
 enum sheet_column {
@@ -214,7 +215,8 @@ static struct error *read_row(struct op *op, const struct layout *layout,
 	for (enum sheet_column column = ADDRESS; column < COLUMN_COUNT; column++)
 		cells[column] = cell_of(layout, record, column);
 	*row = (struct sheet_row){.line = record->line};
-	/* Its cells may have shifted, and a part of a password must not be shown as a name. */
+	/* Report such a row without its address and name. Its cells may have shifted, so these
+	 * could contain part of a password. */
 	if (record->count > layout->header.count)
 		return op_fail(op, ERR_INVALID,
 			"the row has more cells than the header; quote a cell that contains the "
@@ -324,7 +326,8 @@ bool user_sheet_next_proxy(struct slice *rest, struct slice *ret_address)
 		return false;
 	*rest = slice_from(*rest, type.len);
 
-	/* Whatever separates the entries, it is no part of a domain. */
+	/* Exports separate the entries in different ways, so an address ends at the first character
+	 * that cannot be part of a domain. */
 	size_t end = 0;
 	for (bool is_in_domain = false; end < rest->len; end++) {
 		const char c = AT(*rest, end);

@@ -10,12 +10,12 @@
 
 struct sheet_row {
 	size_t line;
-	struct error *err; /* about this row alone; only the address and the name are valid then */
+	struct error *err; /* this row's error; only the address and name are then valid */
 	struct slice address, name;
 	struct slice password, hash;
 	struct slice invite_to; /* where an invitation is mailed */
-	struct slice aliases;   /* of a user, for user_sheet_next_address */
-	struct slice targets;   /* the same; not empty: the row is an alias */
+	struct slice aliases;   /* a user's aliases; see user_sheet_next_address */
+	struct slice targets;   /* a list like `aliases`; if not empty, the row is an alias */
 	struct slice proxies;   /* for user_sheet_next_proxy */
 	struct slice dropped;   /* targets that are no addresses, for a warning */
 	uint64_t quota_bytes;
@@ -27,7 +27,7 @@ struct user_sheet {
 	size_t count;
 	struct slice *ignored; /* the titles of columns that are not read */
 	size_t ignored_count;
-	bool has_hashes; /* a column for them */
+	bool has_hashes; /* there is a column for password hashes */
 	bool is_postfix; /* a row may map a user or a whole domain, as in virtual(5) */
 	bool is_charset_guessed;
 };
@@ -35,10 +35,11 @@ struct user_sheet {
 /* The result is in the operation's arena. ERR_INVALID: the file as a whole cannot be read. */
 MUST_CHECK struct error *user_sheet_parse(
 	struct op *op, struct slice bytes, struct user_sheet *ret_sheet);
-/* The first step of that, for the readers of other formats. Starts an empty sheet. */
+/* Decodes the bytes to text and initialises an empty sheet. This is the first step of
+ * user_sheet_parse(), which the parsers of other formats share. */
 MUST_CHECK struct error *user_sheet_decode(
 	struct op *op, struct slice bytes, struct user_sheet *ret_sheet, struct slice *ret_text);
-/* Does the text, as base/text_file.h returns it, have such a header row? */
+/* Does the text, as base/text_file.h returns it, have the header row of a user sheet? */
 bool user_sheet_is_recognised(struct op *op, struct slice text);
 /* Takes the first address off a cell that lists several. */
 bool user_sheet_next_address(struct slice *rest, struct slice *ret_address);

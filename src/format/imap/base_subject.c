@@ -72,7 +72,8 @@ static bool take_reply_mark(struct slice *text)
 	return false;
 }
 
-/* subj-leader = (*subj-blob subj-refwd) / WSP. Blobs before no reply mark stay, for the caller. */
+/* subj-leader = (*subj-blob subj-refwd) / WSP. Blobs that no subj-refwd follows are left for the
+ * caller. */
 static bool take_leader(struct slice *text, bool *inout_is_reply)
 {
 	struct slice rest = *text;

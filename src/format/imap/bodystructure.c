@@ -236,7 +236,7 @@ static void copy_part(struct buf *out, struct slice *inout_rest, unsigned depth)
 	*inout_rest = slice_from(*inout_rest, next_is(*inout_rest, ')'));
 }
 
-/* It works on the printed form, because that is what old summaries have stored. */
+/* This converts the printed form, because that is what old summaries have stored. */
 void bodystructure_copy_for_rev1(struct buf *out, struct slice printed)
 {
 	copy_part(out, &printed, 0);

@@ -74,7 +74,8 @@ static void print_address(struct buf *out, const struct header_address *address)
 	buf_append_char(out, ')');
 }
 
-/* The parsed list is many times as large as the field, and `out` may share the caller's arena. */
+/* Uses an arena of its own, because the parsed list is many times as large as the field. The
+ * caller's arena could not be released, since `out` may live in it. */
 static void print_addresses(struct buf *out, struct slice value)
 {
 	struct arena scratch = {0};

@@ -4,7 +4,8 @@
 
 #include "base/slice.h"
 
-/* A mailbox path after the prefix of its namespace. No longer name matches anything. */
+/* The maximum length of a mailbox path with its namespace prefix. A longer name matches no
+ * pattern. */
 #define IMAP_LIST_NAME_MAX 1500
 
 /* Takes time proportional to the pattern's length times the name's, at worst. */

@@ -18,7 +18,7 @@
 #include "format/text/html_text.h"
 #include "format/mime_field.h"
 
-/* An attached message in a transfer encoding is scanned again. Only so many levels are. */
+/* An attached message in a transfer encoding is decoded and scanned again, up to this depth. */
 #define ENCODED_DEPTH_MAX 3
 
 /* The text, and again with each run of blanks as one space if that differs: a sender may fold a
@@ -159,7 +159,7 @@ struct slice part_shown_text(
 struct walk {
 	text_visitor visit;
 	void *context;
-	bool wants_part_headers; /* instead of the body's texts */
+	bool wants_part_headers; /* visit the parts' headers instead of the body's texts */
 	unsigned depth;
 };
 

@@ -54,7 +54,7 @@ static bool add_text(
 struct field_making {
 	struct making *making;
 	enum text_field to;
-	size_t start; /* of this field's texts */
+	size_t start; /* the offset at which this field's texts begin */
 };
 
 /* Skips a form that is part of an earlier one of the same field. */
@@ -68,7 +68,8 @@ static bool add_form(void *context, struct arena *arena, struct slice text)
 	return add_text(field->making, field->to, arena, text);
 }
 
-/* The whole field too, since a needle may begin in its name. */
+/* Adds the field with its name as well as its value alone, because a needle may begin in the
+ * name. */
 static void add_field(struct making *making, struct arena *arena, const struct header_field *field)
 {
 	enum text_field to = text_field_of(field->name);

@@ -6,7 +6,7 @@
 
 #include "base/arena.h"
 
-/* To be raised with every change of what texts are made of a message. Indexes are then rebuilt. */
+/* Increase this whenever the texts extracted from a message change. Indexes are then rebuilt. */
 #define SEARCH_TEXTS_VERSION 5
 
 enum text_field {

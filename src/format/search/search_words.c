@@ -21,7 +21,7 @@
 #define NEAR_CHARACTERS_MIN 4
 #define FAR_CHARACTERS_MIN 8
 #define BEGINNING_CHARACTERS_MIN 3
-/* From here on a character is a syllable or a word. */
+/* From this code point on, a character is a syllable or a word. */
 #define IDEOGRAPHS_BEGIN 0x2e80
 
 /* Letters without a Unicode decomposition, and how people type them without the right keyboard. */
@@ -43,7 +43,7 @@ static const struct {
 struct words {
 	struct buf out;
 	struct buf altered;
-	size_t start;           /* of the word under way, in `out` */
+	size_t start;           /* the offset of the current word in `out` */
 	bool is_altered;        /* the current word was altered */
 	size_t characters;      /* of the current word; 0: between words */
 	UBreakIterator *breaks; /* NULL: none was needed yet */

@@ -4,7 +4,7 @@
 #include "format/header.h"
 #include "format/sieve/run.h"
 
-#define FILEINTO_MAX 31 /* the keep is one more */
+#define FILEINTO_MAX 31 /* with the keep, a message is stored at most 32 times */
 #define ACTION_COST 500
 #define REDIRECT_MEMORY_S (12 * 3600)
 
@@ -92,7 +92,8 @@ static bool may_deliver(struct run *run, const char *command)
 	return run_spend(run, ACTION_COST);
 }
 
-/* The message with its current header, within the limit on copies. */
+/* Returns the message with its edited header. The run fails if the copies made for that exceed its
+ * memory limit. */
 static struct slice content_to_deliver(struct run *run)
 {
 	struct slice content = run_content(run);
@@ -100,8 +101,9 @@ static struct slice content_to_deliver(struct run *run)
 	return content;
 }
 
-/* RFC 5232 3: the last flags win. An earlier script's action stays as it is, since a runtime error
- * could not restore it. */
+/* Only an action of the current script may be changed by a later one, whose flags then win (RFC
+ * 5232 3). An earlier script's action stays as it is, because a runtime error could not undo the
+ * change. */
 static bool is_of_this_script(const struct run *run, const struct sieve_action *action)
 {
 	return action && (size_t)(action - run->result->actions) >= run->script.first_action;
@@ -189,8 +191,8 @@ static bool was_redirected_by_user(struct run *run)
 	return false;
 }
 
-/* Names the message and the address. Each hop adds header fields, so a message without a Message-ID
- * is known by its body. */
+/* Returns a key that identifies the message and the target address. Each hop adds header fields, so
+ * a message without a Message-ID is identified by its subject and body. */
 static struct slice redirect_key(struct run *run, struct slice address)
 {
 	struct slice content = run->input->content;
@@ -210,8 +212,9 @@ static struct slice redirect_key(struct run *run, struct slice address)
 	return action_key(run->arena, parts, ARRAY_SIZE(parts));
 }
 
-/* A user redirects a message to an address once, which ends loops through groups (RFC 5228 4.2).
- * Different messages can share a Message-ID, so the implicit keep then stays in force. */
+/* A user redirects a message to an address only once, which ends loops through groups (RFC 5228
+ * 4.2). A suppressed redirect does not cancel the implicit keep, because different messages can
+ * share a Message-ID. */
 void do_redirect(struct run *run, const struct node *node)
 {
 	const struct sieve_input *input = run->input;

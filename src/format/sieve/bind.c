@@ -197,7 +197,7 @@ static bool bind_require(struct compiler *c, const struct node *node)
 	return true;
 }
 
-/* RFC 5463 4: it cannot enable an extension that changes how strings are read. */
+/* ihave cannot enable an extension that changes how strings are read (RFC 5463 4). */
 static bool bind_ihave(struct compiler *c, struct node *node)
 {
 	uint64_t wanted = 0;

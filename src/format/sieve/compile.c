@@ -117,7 +117,8 @@ static bool parse_tests(struct compiler *c, struct node *node, unsigned depth)
 	return is_at(c, ')') ? advance(c) : fail_expecting(c, "\",\" or \")\"");
 }
 
-/* RFC 5463: a script may contain what it has first tested for with ihave. */
+/* After an ihave test has failed, an unknown command or tag becomes an error only if it is executed
+ * (RFC 5463). Returns true if the problem was deferred in this way. */
 static bool defer_problem(struct compiler *c, struct node *node)
 {
 	if (!c->has_failed_ihave || !c->is_unknown)

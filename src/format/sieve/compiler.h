@@ -19,18 +19,18 @@ struct token {
 };
 
 struct compiler {
-	struct arena *messages; /* the operation's */
+	struct arena *messages; /* the operation's arena, for error messages */
 	struct sieve_program *program;
 	struct sieve_problem problem;
 
 	struct slice rest;
 	struct place place; /* of `rest` */
-	struct token token; /* the next one */
+	struct token token; /* the next token */
 
 	uint64_t extensions;
 	bool is_past_requires;
-	bool has_failed_ihave; /* so what is unknown becomes a runtime error */
-	bool is_unknown;       /* the problem is of that kind */
+	bool has_failed_ihave; /* unknown names then become runtime errors */
+	bool is_unknown;       /* an unsupported extension could explain `problem` */
 	const struct node *loops[LOOP_NESTING_MAX];
 	size_t loop_count;
 	struct variable_name variables[VARIABLES_MAX];

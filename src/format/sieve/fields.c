@@ -5,7 +5,7 @@
 #include "format/sieve/run.h"
 
 #define FIELD_COST 2
-#define PARSE_COST 10 /* for each byte */
+#define PARSE_COST 10 /* steps for each byte that is parsed */
 
 struct view_field *run_find_field(
 	struct run *run, struct slice name, const struct view_field *previous)

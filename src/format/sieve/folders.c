@@ -4,7 +4,8 @@
 
 #define FOLDER_COST 20
 
-/* Returns how many there are to search. */
+/* Loads the account's folders at the first call, and returns their number, or 0 if the run has
+ * failed. */
 static size_t load_folders(struct run *run)
 {
 	const struct sieve_host *host = run->input->host;

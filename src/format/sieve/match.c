@@ -6,7 +6,7 @@
 #include "format/sieve/match_regex.h"
 
 #define KEY_COST 8
-#define UNICODE_COST 16 /* for each byte that is folded */
+#define UNICODE_COST 16 /* steps for each byte that is case-folded */
 
 static bool find_name(const char *const *names, size_t count, struct slice name, size_t *ret_index)
 {
@@ -93,7 +93,7 @@ struct wildcard {
 	struct slice pattern, value;
 	bool is_unicode; /* a question mark takes a character instead of a byte */
 	size_t in_pattern, in_value;
-	size_t count; /* of wildcards passed, plus one */
+	size_t count; /* the next capture's index: the wildcards passed, plus one */
 	size_t starts[MATCH_CAPTURES], ends[MATCH_CAPTURES];
 };
 

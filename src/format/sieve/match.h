@@ -37,7 +37,7 @@ struct match_spec {
 struct match_key {
 	struct slice text; /* case-folded as the comparator requires */
 	const struct match_regex *regex;
-	size_t bytes; /* of memory that preparing it took */
+	size_t bytes; /* the memory that preparing the key took */
 };
 
 /* ${0} to ${9}. They borrow from the value. */

@@ -202,7 +202,8 @@ static void pool_free(void *memory, void *context)
 {
 }
 
-/* The code is allocated in the arena. Its allocator is never called again. */
+/* Compiles the pattern into the pool's arena. PCRE2 never calls that allocator again for the
+ * compiled code. Returns NULL or an error message. */
 static const char *compile(
 	struct pool *pool, struct slice pattern, uint32_t options, pcre2_code **ret_code)
 {

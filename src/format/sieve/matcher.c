@@ -2,7 +2,7 @@
 
 #include "format/sieve/run.h"
 
-#define PREPARE_COST 20 /* for each byte of a prepared key */
+#define PREPARE_COST 20 /* steps for each byte of a prepared key */
 
 static void add_key(struct matcher *matcher, struct buf *keys, struct slice text)
 {
@@ -47,7 +47,8 @@ static bool compare(struct matcher *matcher, struct slice value)
 	struct run *run = matcher->run;
 	const struct node *node = matcher->node;
 	struct match_captures captures;
-	/* RFC 5173 6 and RFC 5293 5 exempt body and deleteheader. */
+	/* The body test (RFC 5173 6) and deleteheader (RFC 5293 5) do not set the match
+	 * variables. */
 	bool sets_captures =
 		run->frame->program->uses_captures &&
 		(node->spec.type == MATCH_WILDCARD || node->spec.type == MATCH_REGEX) &&

@@ -6,7 +6,7 @@
 
 #include "format/mime.h"
 
-/* In all headers of a message together. */
+/* These limits apply to all headers of a message together. */
 #define VIEW_FIELDS_MAX 100000
 #define VIEW_ADDRESSES_MAX 100000
 
@@ -47,7 +47,8 @@ struct view_part {
 struct message_view {
 	struct arena *arena;
 	struct slice content;
-	/* A limit above was reached, so some fields or addresses were left out. */
+	/* VIEW_FIELDS_MAX or VIEW_ADDRESSES_MAX was reached, so some fields or addresses were left
+	 * out. */
 	bool is_incomplete;
 
 	/* Private. */

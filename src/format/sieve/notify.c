@@ -6,7 +6,7 @@
 #include "format/sieve/mailto.h"
 #include "format/sieve/run.h"
 
-#define PARSE_COST 20 /* for each byte */
+#define PARSE_COST 20 /* steps for each byte that is parsed */
 #define OLD_BODY_MAX KIB(64)
 
 static bool parse_method(struct run *run, struct slice uri, struct mailto *ret_mailto)
@@ -32,7 +32,8 @@ bool test_notify_method_capability(struct run *run, const struct node *node)
 	       match_single(run, node, SLICE("maybe"), true);
 }
 
-/* A variable inside the URI must not begin another field, even without :encodeurl. */
+/* Appends a variable's value to a URI. Unless it starts the URI, it is escaped even without
+ * :encodeurl, so that it cannot begin another field. */
 static void write_into_uri(struct buf *out, struct slice value)
 {
 	bool is_whole = out->len == 0;
@@ -114,7 +115,8 @@ static void notify(struct run *run, const struct node *node, const struct mailto
 		run_fail(run, "the script notifies more than %u addresses", input->max_redirects);
 	if (!action || run->has_failed)
 		return;
-	/* RFC 5436 2.7: what came from the null sender must not cause a bounce. */
+	/* A notification about mail from the null sender has the null sender too, so that it cannot
+	 * bounce (RFC 5436 2.7). */
 	action->sender = input->sender.len ? input->user : SLICE_NONE;
 	struct buf message = compose_notification(run, node, mailto);
 	outgoing_end(run, action, &message);

@@ -186,7 +186,7 @@ struct piece {
 struct string {
 	struct slice text;    /* before variables are expanded */
 	struct piece *pieces; /* NULL: it is constant */
-	uint32_t name_hash;   /* of a constant, for looking up a header field */
+	uint32_t name_hash;   /* of a constant string, for looking up a header field */
 	unsigned variable;    /* the index, if the string names a variable */
 	struct place place;
 	struct string *next;
@@ -218,8 +218,8 @@ struct node {
 
 	struct node *tests, *block, *next;
 	struct node *otherwise;  /* the elsif or else that follows */
-	const struct node *loop; /* which a break leaves */
-	const char *problem;     /* NODE_UNSUPPORTED */
+	const struct node *loop; /* the loop that a break leaves */
+	const char *problem;     /* the error message of a NODE_UNSUPPORTED */
 };
 
 struct variable_name {

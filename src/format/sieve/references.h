@@ -1,6 +1,6 @@
 #pragma once
 
-/* What a script needs from outside, whichever way a message takes through it. */
+/* Lists the scripts and folders that a script refers to, in all of its branches. */
 
 #include "format/sieve/sieve.h"
 

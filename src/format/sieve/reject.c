@@ -40,7 +40,7 @@ static void put_disposition(struct run *run, struct buf *out)
 static void compose_notification(struct run *run, struct sieve_action *action)
 {
 	const struct sieve_input *input = run->input;
-	/* The user's domain has a key to sign it with. */
+	/* Send the notification from the user's domain, because that has a DKIM key. */
 	struct slice domain = slice_from(input->user, slice_find_char(input->user, '@') + 1);
 	const char *daemon = arena_printf(&run->scratch, "MAILER-DAEMON@" SLICE_FMT,
 		SLICE_ARG(domain.len ? domain : input->server_name));
@@ -75,7 +75,8 @@ static void compose_notification(struct run *run, struct sieve_action *action)
 	outgoing_end(run, action, &out);
 }
 
-/* RFC 5429 2.4. An earlier script may have redirected a copy, for example to an archive. */
+/* Returns the name of an earlier command that rules out a reject (RFC 5429 2.4), or NULL. An
+ * earlier script's redirect does not count: it may have sent a copy to an archive. */
 static const char *conflicting_command(struct run *run)
 {
 	if (action_find(run, SIEVE_REJECT, 0))

@@ -5,7 +5,8 @@
 #define STEPS_DEFAULT 1000000000
 #define NODE_COST 50
 #define SCRATCH_BYTES_MAX MIB(8)
-#define KEPT_BYTES_MAX MIB(16) /* plus this many copies of the message: */
+/* A run may keep this much memory, plus KEPT_COPIES_MAX copies of the message. */
+#define KEPT_BYTES_MAX MIB(16)
 #define KEPT_COPIES_MAX 4
 #define INCLUDE_DEPTH_MAX 10
 #define INCLUDES_MAX 255
@@ -226,7 +227,8 @@ static enum flow run_include(struct run *run, const struct node *node)
 	const struct sieve_program *program = load_included(run, node, name, is_global);
 	if (!program)
 		return FLOW_NEXT;
-	/* The input does not say whether its script is personal or global, but the host knows. */
+	/* The top script is recognised by its program and not by its name, because the input does
+	 * not say whether it is personal or global. */
 	const struct frame *top = run->frame;
 	while (top->parent)
 		top = top->parent;

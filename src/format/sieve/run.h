@@ -12,7 +12,7 @@
 
 /* One script that is running. Its buffers are on the heap. */
 struct frame {
-	const struct frame *parent; /* which included it */
+	const struct frame *parent; /* the script that included this one */
 	struct slice name;
 	bool is_global;
 	const struct sieve_program *program;
@@ -33,7 +33,7 @@ struct inclusion {
 	struct inclusion *next;
 };
 
-/* What a runtime error takes back. */
+/* The part of the run's state that is rolled back after a runtime error. */
 struct outcome {
 	size_t action_count;
 	struct slice flags;       /* imap4flags' internal variable */
@@ -53,7 +53,7 @@ struct script_state {
 	struct global_variable *globals;
 	struct inclusion *inclusions;
 	unsigned global_count, inclusion_count, depth;
-	struct view_part *part; /* of the innermost loop, or NULL */
+	struct view_part *part; /* the current part of the innermost foreverypart loop, or NULL */
 	const struct node *loop_to_leave;
 };
 
@@ -72,7 +72,7 @@ struct run {
 	size_t action_room;
 
 	bool has_failed;
-	struct error *error; /* the host's */
+	struct error *error; /* an error from the sieve_host */
 	uint64_t steps;
 	size_t scratch_bytes, kept_bytes;
 
@@ -90,8 +90,8 @@ struct run {
 bool run_fail(struct run *run, const char *format, ...) PRINTF_LIKE(2, 3);
 bool run_check_host(struct run *run, struct error *err);
 bool run_fail_steps(struct run *run);
-bool run_use_scratch(struct run *run, size_t bytes); /* until the end of the command or test */
-bool run_use_memory(struct run *run, size_t bytes);  /* until the end of the run */
+bool run_use_scratch(struct run *run, size_t bytes); /* held until the command or test ends */
+bool run_use_memory(struct run *run, size_t bytes);  /* held until the run ends */
 
 static inline bool run_spend(struct run *run, uint64_t steps)
 {
@@ -109,7 +109,7 @@ static inline struct slice run_expand(
 	return run_expand_with(run, argument, string, buf_append);
 }
 
-/* The one string of an argument; `ptr` is NULL if the argument is. */
+/* Returns an argument's single string, expanded. Its `ptr` is NULL if `argument` is NULL. */
 static inline struct slice run_string(struct run *run, const struct argument *argument)
 {
 	return argument ? run_expand(run, argument, argument->strings) : SLICE_NONE;
@@ -131,7 +131,8 @@ struct matcher {
 	bool has_matched;
 };
 struct matcher matcher_begin(struct run *run, const struct node *node);
-bool matcher_offer(struct matcher *matcher, struct slice value); /* true: no more are needed */
+/* Returns true if the test needs no further values. */
+bool matcher_offer(struct matcher *matcher, struct slice value);
 bool matcher_end(struct matcher *matcher);
 bool match_single(struct run *run, const struct node *node, struct slice value, bool counts);
 

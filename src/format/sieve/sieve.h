@@ -41,20 +41,23 @@ struct sieve_host {
 	/* Has a SIEVE_REMEMBER action with this key been carried out, and not expired? */
 	struct error *(*remembers)(struct op *op, void *context, struct slice key, bool *ret_does);
 	void *context;
-	/* Is the envelope recipient an address of this user alone? NULL: it is. */
+	/* Is the envelope recipient an address of this user alone? If this callback is NULL, the
+	 * answer is yes. */
 	struct error *(*owns_recipient)(struct op *op, void *context, bool *ret_does);
 };
 
 struct sieve_script {
 	struct slice name; /* for error messages */
 	const struct sieve_program *program;
-	/* It runs even if a script after the leading ones has cancelled the keep, and its own keep
-	 * means nothing. The out-of-office reply runs so. */
+	/* The script runs even if an earlier one has cancelled the keep, unless that was one of the
+	 * administrator's leading scripts. Its own keep has no effect. This is for the
+	 * out-of-office reply. */
 	bool is_beside;
 };
 
 struct sieve_input {
-	/* In order. Each next one runs only while the keep, explicit or implicit, is in effect. */
+	/* The scripts run in this order, each only while the explicit or implicit keep is still in
+	 * effect. */
 	const struct sieve_script *scripts;
 	size_t script_count;
 	size_t leading_count;     /* the administrator's scripts that run first */
@@ -87,12 +90,12 @@ enum sieve_action_kind {
 
 struct sieve_action {
 	enum sieve_action_kind kind;
-	struct slice script; /* where the action stands */
+	struct slice script; /* the name of the script that has the command */
 	unsigned line;
 	const struct sieve_program *program; /* of `script`; only for comparison after the run */
 
-	/* SIEVE_STORE and SIEVE_REDIRECT: the message after editheader; without a change, the very
-	 * slice of the input. Otherwise a complete new message. */
+	/* For SIEVE_STORE and SIEVE_REDIRECT, the message after editheader, which is the input's
+	 * own slice if nothing was edited. For the other kinds, a complete new message. */
 	struct slice content;
 
 	/* SIEVE_STORE. :mailboxid and :specialuse are resolved already. */
@@ -107,7 +110,8 @@ struct sieve_action {
 	struct slice sender; /* envelope; a redirect has the input's */
 	const struct slice *recipients;
 	size_t recipient_count;
-	/* The caller may set this to the time since which the script names each recipient. */
+	/* For each recipient, the time since which the script has named it. The caller may set this
+	 * after the run. */
 	const uint64_t *named_us;
 
 	struct slice reason;

@@ -60,7 +60,7 @@ static bool decode_characters(struct compiler *c, struct string *string)
 	return true;
 }
 
-/* Returns the number of variables if there is none. */
+/* Returns the variable's index, or variable_count if there is no such variable. */
 static unsigned find_variable(const struct compiler *c, struct slice name, bool is_qualified)
 {
 	unsigned i = 0;

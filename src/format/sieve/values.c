@@ -61,7 +61,8 @@ bool address_is_valid(struct slice text)
 	       domain_is_valid(slice_from(text, local.len + 1));
 }
 
-/* False for what looks like another address. */
+/* Removes the quoting from a display name. Returns false for an unclosed quote, or an unquoted @, <
+ * or >, which suggests a second address. */
 static bool unquote_name(struct arena *arena, struct slice text, struct slice *ret_name)
 {
 	struct buf name = buf_in(arena);

@@ -23,7 +23,8 @@ struct slice run_expand_with(struct run *run, const struct argument *argument,
 			write(&out, buf_as_slice(piece->kind == PIECE_CAPTURE
 							 ? &frame->captures[piece->index]
 							 : frame->variables[piece->index]));
-		/* A writer may look at everything that is already there. */
+		/* A custom writer may scan all the output so far, so it is charged for that
+		 * length. */
 		if (!run_use_scratch(run, out.len - before) ||
 			!run_spend(run, PIECE_COST + (write == buf_append ? 0 : out.len)))
 			return SLICE("");

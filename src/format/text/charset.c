@@ -106,7 +106,7 @@ bool charset_to_utf8(
 	struct arena *arena, struct slice label, struct slice bytes, struct slice *ret_utf8)
 {
 	const struct charset *charset = charset_find(label);
-	/* ICU counts in int32_t, and a byte may become four. */
+	/* Refuse huge input, because ICU's lengths are int32_t and one byte may become four. */
 	if (!charset || bytes.len > INT32_MAX / 8)
 		return false;
 	if (charset->kind == CHARSET_UNDECLARED)

@@ -3,7 +3,7 @@
 #include "base/buf.h"
 
 struct line {
-	size_t depth;       /* of quotation */
+	size_t depth;       /* the number of quote marks */
 	struct slice marks; /* the quote marks, with the space after them */
 	struct slice text;
 	struct slice ending; /* the line break */

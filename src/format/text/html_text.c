@@ -53,7 +53,7 @@ static const struct slice told_attributes[] = {
 struct document {
 	struct slice rest;
 	struct buf text;
-	struct buf aside; /* appended after the text */
+	struct buf aside; /* link targets and descriptions, appended after the text */
 	bool is_shown;    /* only displayed text is wanted */
 	bool has_no_ends; /* no `>` is left, so `<` is literal */
 	bool wants_space; /* a space is pending before the next character */
@@ -138,7 +138,8 @@ static struct slice take_value(struct slice *rest)
 	return take(rest, length);
 }
 
-/* Character references are decoded, white space stays as it is. */
+/* Appends an attribute's value to `aside`. Character references are decoded, and white space stays
+ * as it is. */
 static void put_aside(struct document *document, struct slice value)
 {
 	while (value.len) {

@@ -1,6 +1,6 @@
 #include "format/text/quoted_printable.h"
 
-#define QUOTED_LINE_MAX 75 /* before the '=' of a soft line break */
+#define QUOTED_LINE_MAX 75 /* the characters before the '=' of a soft line break */
 
 void append_quoted_printable(struct buf *out, struct slice bytes)
 {
