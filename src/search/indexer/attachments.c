@@ -111,7 +111,7 @@ static struct error *put(struct op *op, struct search *search, struct account_id
 		struct index_state now;
 		TRY(index_get_state(search->index, op, account, &now));
 		if (now.id != index_id)
-			return NULL; /* the new index has it pending too */
+			return NULL; /* the index was replaced, and has this entry pending too */
 		const struct index_batch batch = {.expected_cursor = now.cursor,
 			.expected_id = index_id,
 			.added = add,
@@ -332,8 +332,9 @@ static void *run(void *argument)
 			const struct turn turn = {take_turn(search, account, &is_away)};
 			backlog_end_turn(&search->owed, account, &turn);
 		} else if (forgotten) {
-			/* Accounts were dropped. The indexer reads the dirty markers again, and
-			 * queues them here. */
+			/* The attachment queue has overflowed and dropped accounts. Make the
+			 * indexer read the dirty markers again, which queues those accounts here
+			 * too. */
 			backlog_forget(&search->queue);
 			backlog_remember(&search->owed, forgotten);
 		}

@@ -26,7 +26,8 @@ METRIC_COUNTER(rebuilds, "index_rebuilds_total",
 /* Changes that do not affect the index still move the cursor this often, so that it does not fall
  * out of the retained log. */
 #define CURSOR_LAG_US (3600 * US_PER_S)
-/* It is also moved after so many rows, because each turn and each search reads them again. */
+/* The cursor is also moved once it lags by this many log rows, because each turn and each search
+ * reads those rows again. */
 #define CURSOR_LAG_ROWS 32
 
 /* How often dead documents are counted, measured in the account's MODSEQ. */
@@ -96,7 +97,8 @@ struct page {
 	struct index_add adds[PAGE_MESSAGES];
 	struct search_texts texts[PAGE_MESSAGES];
 	struct suspect_guard guards[PAGE_MESSAGES]; /* held until the index has the texts */
-	bool is_closed;                             /* a suspect has a page to itself */
+	/* Ends the page, so that a crash suspect (base/suspects.h) is indexed alone. */
+	bool is_closed;
 	size_t count;
 	size_t bytes;
 };
@@ -114,7 +116,8 @@ static struct error *read_guarded(struct op *op, struct mail_store *store,
 			FIELD_ID("id", op, message->id.uuid));
 		return NULL;
 	}
-	/* Whether attachments are owed depends on their sizes. */
+	/* An index with attachments needs their bodies too, because their sizes decide whether they
+	 * are marked as pending. */
 	struct error *err = message_abridged(
 		op, store, message, index->has_attached ? PART_FILE : PART_ATTACHED_TEXT, &content);
 	if (err && err->kind == ERR_CORRUPT) {
@@ -369,7 +372,8 @@ static bool has_had_messages(const struct account_changes *news)
 	return false;
 }
 
-/* A shared index has no cost per account, and attachments can only be searched in an index. */
+/* Returns the size below which an account gets no index. That is 0 for a shared index, which has no
+ * cost per account, and if attachments are indexed, because only an index can search them. */
 static uint64_t small_bytes(const struct index *index)
 {
 	return index->ops->is_shared || index->has_attached ? 0 : search_config.small_bytes;
@@ -431,8 +435,8 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 	if (!news.is_complete)
 		return discard_index(
 			op, work, "the log does not continue from the index cursor", ret_more);
-	/* A file keeps the words of its dead documents. Its cursor stays before the purge, so that
-	 * a restart does not forget the rebuild. */
+	/* A local index file keeps the words of deleted documents, so a purge requires a rebuild.
+	 * The cursor stays before the purge, so that a restart does not forget the rebuild. */
 	work->needs_rebuild = news.has_purge && !work->index->ops->is_shared;
 	if (work->needs_rebuild)
 		return work->is_staging ? discard_index(op, work, "mail was purged", ret_more)
@@ -442,7 +446,8 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 	if (work->is_needless)
 		return NULL;
 	work->was_due = is_due(&state, &news);
-	/* Only a write could hide that the index was altered. */
+	/* Check for alterations only if the turn will write, because only a write could hide
+	 * them. */
 	if (work->was_due)
 		TRY(verify_altered(op, work));
 	TRY(follow_log(op, work, &news, &state));

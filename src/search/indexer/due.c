@@ -1,5 +1,5 @@
 /* Decides when an account's index needs a turn: after a batch of mail, and when a notification may
- * have been lost. Nothing here asks the index. */
+ * have been lost. Nothing here queries the index. */
 
 #include "search/indexer/search_private.h"
 
@@ -13,23 +13,26 @@
 #include "storage/engine/site_orders.h"
 #include "storage/engine/sites.h"
 
-/* A partial batch is indexed by the first sweep after the end of such a period. */
+/* The length of the periods of period_of(). Mail that does not fill a batch is indexed by the first
+ * sweep after its period has ended. */
 #define PERIOD_US (16 * 3600 * US_PER_S)
-/* A full batch whose turn was lost is looked for among the commits of this time. */
+/* How far back the commits are checked for a full batch whose indexing was missed. */
 #define RECENT_US (900 * US_PER_S)
 /* Dirty markers are certainly kept for this long. */
 #define MARKERS_LAST_US (90 * 60 * US_PER_S)
 #define RESCAN_MS UINT64_C(300000)
 
-/* The markers are not kept for a node's own index in a cluster, and that does not hear of another
- * node's purge. So it must follow each change. */
+/* Is this the only index that the nodes use? If each node of a cluster has its own, the dirty
+ * markers are not kept for it, and it is not notified of another node's purge. It must then follow
+ * every change, without batches. */
 static bool serves_all_nodes(const struct search *search)
 {
 	return search_is_shared(search) || !mail_store_engine(search->store)->is_shared;
 }
 
-/* Attachments can only be searched in the index. Another data centre may have an index of its own,
- * for which the markers would not wait. */
+/* Indexing is not batched if attachments are indexed, because only the index can search them. Nor
+ * is it with several data centres: another may have its own index, for which the dirty markers
+ * would not be kept. */
 bool due_is_batched(const struct search *search)
 {
 	return search_config.batch > 1 && serves_all_nodes(search) &&
@@ -50,7 +53,8 @@ struct error *due_check_batch(
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 
-	/* While the index has an expunged message, a search lists all entries of that mailbox. */
+	/* Expunges in a large mailbox must not wait: while the index still has an expunged message,
+	 * each search lists all entries of that mailbox. */
 	*ret_may_wait = !summary.has_other && !summary.ends_batch && summary.added < batch &&
 			summary.removed < batch && summary.largest_shrunk < LISTED_AT_ONCE;
 	return NULL;
@@ -86,7 +90,8 @@ enum marker_action due_visit(struct op *op, void *context, const struct sweep_vi
 	struct search *search = context;
 	const struct account_id account = visit->account;
 	const bool is_last = visit->reason == VISIT_LAST;
-	/* A local index finds its lost notifications itself, and needs only the end of a period. */
+	/* A local index detects lost notifications itself. It needs the sweep only to index a
+	 * partial batch at the end of a period. */
 	if (!search_is_shared(search) && !(is_last && due_is_batched(search)))
 		return is_behind(search, account) ? MARKER_MOVE : MARKER_REMOVE;
 
@@ -106,8 +111,8 @@ void due_follow_store(struct search *search)
 		search_is_shared(search) ? &search_config.sweep_interval_ms : &no_interval_ms);
 }
 
-/* The markers are not kept for a node's own index in a cluster. So that looks at every account
- * after a start or a long gap. */
+/* Lists the accounts whose changes the index may have missed. In a cluster, the dirty markers are
+ * not kept for a node's own index, so after a start or a long gap this lists every account. */
 static struct error *list_missed(
 	struct op *op, struct search *search, struct account_id **ret_accounts, size_t *ret_count)
 {
@@ -131,7 +136,8 @@ struct error *due_find_missed(struct op *op, struct search *search, uint64_t for
 {
 	struct account_id *accounts;
 	size_t count;
-	/* Rescans find what is lost meanwhile, so with them a long search need not begin again. */
+	/* Restart the scan if the queue has dropped further accounts. With periodic rescans that is
+	 * unnecessary, because the next one finds them. */
 	if (ID_IS_NIL(search->noted) ||
 		(forgotten != search->noted_forgotten && !search->follows_others)) {
 		search->noted = (struct account_id){0};
@@ -142,7 +148,8 @@ struct error *due_find_missed(struct op *op, struct search *search, uint64_t for
 	for (size_t i = 0; i < count; i++) {
 		if (uuid_compare(accounts[i].uuid, search->noted.uuid) <= 0)
 			continue;
-		/* A local index can afford partial batches here, which may include a purge. */
+		/* A local index also takes partial batches here, because that is cheap and they may
+		 * include a purge. */
 		if (!queue_marked(search, accounts[i], !search_is_shared(search))) {
 			search->noted_forgotten = forgotten + 1;
 			return NULL;

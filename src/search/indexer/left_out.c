@@ -128,7 +128,8 @@ struct error *search_is_settled(struct op *op, struct search *search,
 	const struct search_subject *subject, bool *ret_settled)
 {
 	bool is_message = !ID_IS_NIL(subject->mailbox);
-	/* The dead letter may concern another node's index, about which ours proves nothing. */
+	/* If each node has its own index, the dead letter may concern another node's, so this
+	 * node's index proves nothing. */
 	bool is_only_index =
 		search_is_shared(search) || !mail_store_engine(search->store)->is_shared;
 	*ret_settled = false;

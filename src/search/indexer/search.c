@@ -33,7 +33,8 @@ HEALTH_SIGNAL(tika_fails, HEALTH_INDEX, 2,
 
 /* Batches messages that arrive together. */
 #define DELAY_NS (300 * NS_PER_MS)
-/* Full batches gather for this many of the index's intervals, so that more share a refresh. */
+/* An account with a full batch waits for up to this many times index->batch_ns, so that more
+ * accounts share one refresh of the index. */
 #define BATCH_INTERVALS 4
 /* The time after which other accounts get a turn. */
 #define TURN_NS (2 * NS_PER_S)
@@ -42,7 +43,8 @@ HEALTH_SIGNAL(tika_fails, HEALTH_INDEX, 2,
 /* The consecutive failures after which the indexer is reported as failing. */
 #define FAILURES_TO_REPORT 3
 #define TIKA_CONNECT_MS 2000
-/* About a second of work. */
+/* A search waits for the word table of an account up to this size, which takes about a second to
+ * build. */
 #define WAIT_FOR_WORDS_BYTES MIB(16)
 
 static const struct backlog_options index_options = {.held_max = SIZE_MAX,
@@ -137,14 +139,15 @@ struct search *search_new(struct mail_store *store, struct index *index)
 	mutex_init(&search->pacing);
 	backlog_init(&search->queue, &index_options);
 	backlog_init(&search->owed, &attachment_options);
-	/* A restart has forgotten every account. */
+	/* The queue was lost at the restart, so have the indexer search for accounts with unindexed
+	 * changes. */
 	backlog_forget(&search->queue);
 	due_follow_store(search);
 	return search;
 }
 
-/* Accounts that are due at the same moment share bulk requests. The system's clock makes that
- * moment the same for all nodes. */
+/* Returns the delay until the next multiple of the interval. Accounts that are due at the same
+ * moment share bulk requests, and the realtime clock makes that moment the same on all nodes. */
 static uint64_t delay_ns(const struct search *search, unsigned intervals)
 {
 	const uint64_t interval_ns = intervals * search->index->batch_ns;
@@ -174,7 +177,8 @@ bool search_is_shared(const struct search *search)
 	return search && search->index->ops->is_shared;
 }
 
-/* The bus limits the notifications that a node holds, so these wait for one interval only. */
+/* Queues the account of a bus notification. It waits for only one interval, because the bus limits
+ * the unacknowledged notifications of a node. */
 static void take_work(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct search *search = context;
@@ -472,9 +476,9 @@ struct error *search_rebuild(struct op *op, struct search *search, struct accoun
 		       : op_fail(op, ERR_LIMIT, "too many accounts are queued for indexing");
 }
 
-/* The indexer yields to clients, so while they keep the processors busy with searches that lack the
- * table, it would hardly get on with building it. A shared index takes too long for a search to
- * wait. */
+/* Rebuilds an account's index with words. A small local index is rebuilt in the search's own
+ * thread: the indexer has a low priority, and would hardly progress while searches without the word
+ * table keep the CPUs busy. A shared index takes too long for that. */
 static struct error *add_words(struct op *op, struct search *search, struct account_id account)
 {
 	const struct catch_up work = {.store = search->store,

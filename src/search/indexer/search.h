@@ -73,7 +73,8 @@ void search_free(struct search *search);
  * full, the account is found later through its dirty marker. */
 void search_account_changed(struct search *search, struct account_id account);
 
-/* The same for the commit at `modseq`, which may wait for a batch (search.batch). */
+/* As search_account_changed(), for the commit at `modseq`. Indexing may wait for a batch
+ * (search.batch). */
 void search_committed(struct search *search, struct account_id account, uint64_t modseq);
 
 /* Returns true if all nodes share one index, so that only one node needs each change
@@ -84,7 +85,7 @@ bool search_is_shared(const struct search *search);
  * started. A notification is acknowledged once the index has its change. */
 void search_join(struct search *search, struct bus *bus);
 
-/* Makes an index of this node's own follow the changes of all nodes. Before the bus and the search
+/* Makes a node's own index follow the changes of all nodes. Call it before the bus and the search
  * start. It does nothing without an index, or with a shared one. */
 void search_follow_others(struct search *search, struct bus *bus);
 
@@ -93,7 +94,7 @@ void search_follow_others(struct search *search, struct bus *bus);
 struct search_narrowing {
 	uint32_t below; /* 0: nothing is known */
 	struct uid_set maybe;
-	struct uid_set sure; /* of those, the ones that have it and need not be read */
+	struct uid_set sure; /* those in `maybe` that certainly match, and need not be read */
 };
 
 /* Queries the index for a folded needle. `fields` is as in struct index_query. It cannot fail: if

@@ -18,9 +18,10 @@ struct search_config {
 	uint64_t rate;              /* messages indexed per second; 0: unlimited */
 	uint64_t watch_rate;        /* messages per second that the scrub verifies; 0: none */
 	uint64_t sweep_interval_ms; /* between sweeps for lost notifications */
-	uint64_t batch;             /* messages that a mailbox gathers for the index */
-	uint64_t small_bytes;       /* accounts with less mail get no index of their own accord */
-	uint64_t text_bytes;        /* limit per message */
+	/* The new messages that a mailbox collects before they are indexed. */
+	uint64_t batch;
+	uint64_t small_bytes; /* an account with less mail gets no index automatically */
+	uint64_t text_bytes;  /* limit per message */
 
 	const char *tika; /* Tika's URL; empty: none */
 	uint64_t tika_timeout_ms;
@@ -54,16 +55,17 @@ struct search {
 	struct mutex pacing;          /* guards adding_words and pace_ns */
 	struct hash_map adding_words; /* accounts to which a search is adding the word table */
 	uint64_t pace_ns;             /* when the next message may be read */
-	_Atomic unsigned failures;    /* in a row */
+	_Atomic unsigned failures;    /* consecutive failed turns */
 	struct search_keeper keeper;
 
-	/* The next four belong to the thread that backlog_take() has told to read the markers. */
+	/* The next four members belong to the indexer thread that backlog_take() has told to read
+	 * the dirty markers. */
 	/* Where to resume if the queue filled up while dirty accounts were being queued: the last
 	 * account that fitted, and the `forgotten` count that backlog_take() will report if nothing
 	 * else is dropped. */
 	struct account_id noted;
 	uint64_t noted_forgotten;
-	/* When the search for missed changes that is under way began, and the last complete one. */
+	/* The start times of the running scan for missed changes, and of the last complete one. */
 	uint64_t scanning_us, scanned_us;
 
 	struct tika *tika;   /* NULL: attachments are not indexed */
@@ -72,11 +74,11 @@ struct search {
 	atomic_bool is_stopping;
 	unsigned times_away; /* consecutive waits for Tika; attachment thread only */
 
-	struct periodic rescan; /* with `follows_others` */
-	uint64_t rescan_ns;     /* when that is next due */
+	struct periodic rescan; /* runs only if `follows_others` is set */
+	uint64_t rescan_ns;     /* when the next rescan is due */
 };
 
-/* The index entries that one request lists. */
+/* The maximum number of index entries that one request lists. */
 #define LISTED_AT_ONCE 5000
 
 /* ---- due.c: when an account needs a turn ---- */
@@ -92,21 +94,21 @@ MUST_CHECK struct error *due_check_batch(
 /* Registers the index as a follower of the store's logs. */
 void due_follow_store(struct search *search);
 
-/* The part of the index in the store's sweep. */
+/* The callback through which the store's sweep asks the index what to do with a dirty marker. */
 enum marker_action due_visit(struct op *op, void *context, const struct sweep_visit *visit);
 
 /* Queues the accounts whose notifications may have been lost. If the queue fills up, a later call
  * continues from there. */
 MUST_CHECK struct error *due_find_missed(struct op *op, struct search *search, uint64_t forgotten);
 
-/* Has that done regularly, for an index of this node's own that follows other nodes. */
+/* Starts periodic scans for missed changes, for a node's own index in a cluster. */
 void due_start_rescans(struct search *search);
 
 /* The indexer's threads yield to those that serve clients (nice(1)). */
 #define SEARCH_NICENESS 10
 
-/* Gives the account's index words, if it lacks them: at once if it is local and the account has
- * little mail, and otherwise in the background. */
+/* Adds words to the account's index if it lacks them. That happens at once if the index is local
+ * and the account has little mail, and otherwise in the background. */
 MUST_CHECK struct error *search_add_words(
 	struct op *op, struct search *search, struct account_id account);
 

@@ -7,7 +7,7 @@ struct tika {
 	char *url;
 	uint64_t text_bytes;
 	const atomic_bool *is_stopping;
-	atomic_bool was_unavailable; /* it refused the sample */
+	atomic_bool was_unavailable; /* Tika refused the last harmless sample file */
 };
 
 #define VERSION_BYTES_MAX KIB(4)

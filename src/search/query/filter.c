@@ -87,7 +87,7 @@ void search_node_set_text(
 		take_words(arena, node);
 }
 
-/* Depth is bounded by the parser. */
+/* The recursion is bounded, because the parser limits the filter's depth. */
 static void set_instants(struct search_node *node, uint64_t now_us)
 {
 	uint64_t interval_us = node->number * US_PER_S;

@@ -68,7 +68,8 @@ static struct error *match_in(struct matcher *matcher, enum text_source source,
 	return NULL;
 }
 
-/* The summary has the usual fields, which spares a read of the content. */
+/* Matches a header field. The summary contains the common fields, which saves reading the
+ * content. */
 static struct error *match_field(
 	struct matcher *matcher, const struct search_node *node, bool *ret_matches)
 {
@@ -88,7 +89,8 @@ static struct error *match_field(
 static struct error *match_text(
 	struct matcher *matcher, const struct search_node *node, bool *ret_matches)
 {
-	TRY(read_bytes(matcher)); /* one read serves the header too */
+	/* Read the whole message now, so that the header needs no read of its own. */
+	TRY(read_bytes(matcher));
 	TRY(match_in(matcher, TEXTS_OF_HEADER, node, ret_matches));
 	if (!*ret_matches)
 		TRY(match_in(matcher, TEXTS_OF_BODY, node, ret_matches));
@@ -268,7 +270,8 @@ static struct error *match_own(
 	*ret_matches = uid_set_contains(&node->narrowing.sure, matcher->message->at.uid);
 	if (*ret_matches)
 		return NULL;
-	/* An empty text asks for the field alone, and is in every body. */
+	/* With an empty text, a HEADER key only tests that the field exists, and a BODY or TEXT key
+	 * always matches. */
 	if (node->kind == SEARCH_HEADER)
 		return match_field(matcher, node, ret_matches);
 	*ret_matches = !node->text.len;
@@ -292,7 +295,7 @@ static struct error *match_words(
 	return is_known || *ret_matches ? NULL : note_unread(matcher);
 }
 
-/* Depth is bounded by the parser. */
+/* The recursion is bounded, because the parser limits the filter's depth. */
 static struct error *matches(
 	struct matcher *matcher, const struct search_node *node, bool *ret_matches)
 {
@@ -356,7 +359,7 @@ static enum certainty certainty_of_words(
 	return is_not ? CERTAINLY_NOT : PERHAPS;
 }
 
-/* Depth is bounded by the parser. */
+/* The recursion is bounded, because the parser limits the filter's depth. */
 static enum certainty certainty(const struct matcher *matcher, const struct search_node *node)
 {
 	switch ((int)node->kind) {
@@ -379,7 +382,7 @@ static enum certainty certainty(const struct matcher *matcher, const struct sear
 enum certainty query_certainty(const struct query_scope *scope, const struct search_node *root,
 	const struct search_message *message)
 {
-	/* The message is not written to. */
+	/* Casting away const is safe, because certainty() does not change the message. */
 	struct matcher matcher = {NULL, scope, (struct search_message *)(uintptr_t)message, NULL};
 	return certainty(&matcher, root);
 }

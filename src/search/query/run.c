@@ -16,8 +16,8 @@
 
 #define SCORE_HIGHEST 100
 
-/* The index is asked for this many texts, and for more while that has taken less than this time.
- * The others are looked for in the messages. */
+/* The index is always queried for this many of a filter's texts, and for further ones until the
+ * time limit below. The remaining texts are searched for in the messages themselves. */
 #define NARROWED_TEXTS_ALWAYS 32
 #define NARROWING_NS (2 * NS_PER_S)
 /* Reading one message costs about as much as scanning the signatures of this many messages once for
@@ -83,7 +83,8 @@ static bool may_ask(const struct narrowing *narrowing)
 	       clock_monotonic_ns() < narrowing->until_ns;
 }
 
-/* The fields of an OR that looks for one exact text in each, or 0. */
+/* If the node is an OR whose keys all look for the same exact text, returns the union of their
+ * fields; otherwise 0. */
 static unsigned fields_of_one_text(const struct search_node *node)
 {
 	unsigned fields = 0;
@@ -103,9 +104,10 @@ static unsigned fields_of_one_text(const struct search_node *node)
 static void narrow(struct op *op, const struct query_scope *scope, const struct snapshot *now,
 	struct search_node *node, const struct search_narrowing *known, struct narrowing *narrowing)
 {
-	/* The candidates for all the fields include those for each, but do not show which field has
-	 * the text, so each must be read. That is cheaper than a query for each field if they are
-	 * few, or if the index is remote. */
+	/* An OR of one text in several fields can be served by one query for all of them. Its
+	 * result does not show which field has the text, so every candidate must be read. That is
+	 * cheaper than a query for each field if the candidates are few, or if the index is
+	 * remote. */
 	const unsigned fields = fields_of_one_text(node);
 	struct search_narrowing of_all;
 	if (fields && may_ask(narrowing)) {
@@ -250,7 +252,7 @@ static struct error *match_rows(struct op *op, const struct query_pace *pace,
 	const struct snapshot *now, struct query_run *const *runs, const struct message *rows,
 	size_t count, struct matched *matched)
 {
-	/* If one needs its content, the next ones probably do. */
+	/* If one message's content is needed, that of the next ones probably is too. */
 	READ_AHEAD(ahead, runs[0]->query.scope.store, AHEAD_STARTS);
 	read_ahead_add(&ahead, rows, count);
 	for (size_t i = 0; i < count; i++) {
@@ -284,7 +286,7 @@ struct error *query_verify(struct op *op, const struct query_pace *pace,
 {
 	struct mail_store *store = runs[0]->query.scope.store;
 	struct matched matched = {0};
-	/* The usual header fields are matched in the summaries. */
+	/* Read the summaries ahead, because the common header fields are matched against them. */
 	if (mail_store_engine(store)->is_shared)
 		TRY(summaries_read_ahead(op, store, rows, count));
 
@@ -349,7 +351,7 @@ unsigned query_score(const struct query_run *run, uint32_t uid)
 	return SCORE_HIGHEST;
 }
 
-/* As many pages as fit into one step; *ret_more when another is needed. */
+/* Matches as many pages as fit into one step. Sets *ret_more if another step is needed. */
 static struct error *match_candidates(struct op *op, const struct query_pace *pace,
 	const struct snapshot *now, struct query_run *run, bool *ret_more)
 {

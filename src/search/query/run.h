@@ -20,11 +20,11 @@ struct query_run {
 	uint32_t uidvalidity;
 	struct query query;
 	struct uid_set candidates; /* may match, judging by the snapshot and the index */
-	struct uid_cursor cursor;  /* after the candidates that were read */
+	struct uid_cursor cursor;  /* the position after the candidates that have been read */
 	struct uid_set found;
 	struct uid_set certain; /* match without being read; they join `found` at the end */
 	struct buf scores;      /* struct index_hit, ascending */
-	uint64_t read;          /* candidates */
+	uint64_t read;          /* the candidates that have been read */
 	uint64_t unread; /* messages whose attachments are not indexed yet and were not searched */
 	uint64_t lost;   /* messages that could not be read */
 	uint32_t limited_to;          /* the lowest UID examined if the limit applied, else 0 */
@@ -40,9 +40,10 @@ void query_begin(struct op *op, const struct query *query, const struct snapshot
 MUST_CHECK struct error *query_step(struct op *op, struct query_run *run,
 	const struct snapshot *now, const struct query_pace *pace, bool *ret_more);
 
-/* Instead of steps, decides 1 to QUERY_PAGE_SIZE candidates of the caller's choice: rows[i] for
- * runs[i]. The filters must have only text keys, and the pace must not end the step. Missing
- * content counts as damage, unless the row says that it is expunged. */
+/* An alternative to query_step(), which evaluates 1 to QUERY_PAGE_SIZE candidates that the caller
+ * chooses: rows[i] against the filter of runs[i]. The filters must have only text keys, and `pace`
+ * must not end the step. Missing content counts as damage, unless the row says that the message is
+ * expunged. */
 MUST_CHECK struct error *query_verify(struct op *op, const struct query_pace *pace,
 	struct query_run *const *runs, const struct message *rows, size_t count, bool *ret_matches);
 

@@ -107,7 +107,8 @@ static struct error *keep_page(struct op *op, struct sorting *sorting, const str
 	return NULL;
 }
 
-/* The next block of what was found; *ret_more is false after the last. */
+/* Reads the sort keys of the next block of matching messages. *ret_more is false after the last
+ * block. */
 static struct error *take_page(struct op *op, struct sorting *sorting, bool *ret_more)
 {
 	const struct query_run *run = sorting->run;

@@ -17,16 +17,17 @@ struct sort_item {
 /* The caller sets the first three members and zeroes the rest. */
 struct sorting {
 	const struct sort_order *order;
-	const struct query_run *run; /* finished */
-	/* Numbers the messages by their positions in it, from 1. NULL: by their UIDs. */
+	const struct query_run *run; /* a query that has finished */
+	/* If set, messages are numbered by their positions in this snapshot, from 1. If NULL, by
+	 * their UIDs. */
 	const struct snapshot *numbering;
 	struct uid_cursor cursor;
 	size_t count;
-	uint64_t kept_bytes; /* of the items and their keys */
+	uint64_t kept_bytes; /* the memory of the items and their keys */
 	struct threading *threading;
 	/* The result, after the last step. */
 	struct sort_item *items;           /* without `is_thread`; ties are ordered by UID */
-	const struct thread_node *threads; /* with it; NULL: there are none */
+	const struct thread_node *threads; /* with `is_thread`; NULL if there are no messages */
 };
 
 /* *ret_more: call again. ERR_LIMIT: the result is too large to sort in memory. */

@@ -14,11 +14,12 @@
 #include "storage/engine/engine.h"
 #include "storage/schema/sort_block.h"
 
-/* To be raised when keys are made or encoded differently. */
+/* Increase this whenever keys are computed or encoded differently. */
 #define BLOCK_FORMAT 1
 /* A block is stored again whenever it has grown by so many messages. */
 #define STORED_EVERY 32
-/* Senders choose the length of a subject. */
+/* A larger block of subjects is not stored. The limit is needed because senders choose the length
+ * of a subject. */
 #define SUBJECT_BYTES_MAX KIB(256)
 /* A larger block is not cached in memory. */
 #define CACHED_BYTES_MAX MIB(1)
@@ -37,7 +38,7 @@ struct block {
 	struct arena *arena;
 	struct sort_block_keys *keys;
 	size_t count;
-	bool is_provisional; /* some summary is about to be made anew */
+	bool is_provisional; /* one of the summaries will be rebuilt, so its keys may change */
 };
 
 static void make_cache(void)
@@ -60,7 +61,8 @@ static struct uuid id_of(struct arena *arena, const struct block *block, uint32_
 	return id;
 }
 
-/* Each combination of keys has blocks of its own, and addresses would allow hundreds. */
+/* Is the block kept in the row store? Not if its keys include addresses: each combination of keys
+ * has its own blocks, and addresses would allow hundreds of combinations. */
 static bool is_stored(const struct block *block)
 {
 	if (!sort_keys_hold_text(block->wanted))

@@ -57,7 +57,8 @@ bool query_texts_contain(struct arena *arena, struct query_texts *texts, enum te
 		return needle.len ? slice_find(kept->folded, needle) < kept->folded.len
 				  : kept->folded.len > 0;
 	}
-	/* The first key stops at its match, and keeps nothing. */
+	/* The first key on these texts stops at its match, and only records the source. A second
+	 * key folds and caches them. */
 	if (texts->count < QUERY_TEXTS_KEPT)
 		texts->kept[texts->count++] = wanted;
 	struct arena_mark mark = arena_mark(arena);

@@ -15,7 +15,7 @@
 struct threading {
 	struct arena *arena;
 	enum thread_algorithm algorithm;
-	uint64_t seed; /* of the digests; senders must not be able to choose a slot */
+	uint64_t seed; /* the digests' seed, so that senders cannot choose a slot */
 	uint64_t bytes;
 	/* Open addressing. A hash_map would not be freed with the arena. */
 	struct thread_node **by_id;
@@ -192,7 +192,8 @@ static struct thread_node *next_in_thread(struct thread_node *node, const struct
 	return node == top ? NULL : node->next;
 }
 
-/* Only a placeholder at the top with several children stays. */
+/* Removes the placeholders, except top-level ones with several children, and sorts each node's
+ * children. */
 static void prune_and_sort(struct threading *t)
 {
 	for (struct thread_node *top = t->root.first, *next; top; top = next) {
@@ -262,7 +263,7 @@ static void join_subjects(struct threading *t)
 			subject.len ? hash_map_find(&by_subject, subject) : NULL;
 		if (!known || known == node || known->parent != &t->root)
 			continue;
-		/* `known` may be the next one, which is about to move. */
+		/* Skip `known` if it is next in this loop, because join() may move it. */
 		if (next == known)
 			next = known->next;
 		struct thread_node *joined = join(t, node, known);

@@ -6,7 +6,7 @@
 #include "search/query/order.h"
 
 struct thread_message {
-	uint32_t number; /* what the client is told; not 0. It also breaks ties */
+	uint32_t number; /* the number sent to the client, never 0; it also breaks ties */
 	int64_t sent_at;
 	struct slice subject;           /* the base subject, folded */
 	bool is_reply;                  /* according to the subject */
@@ -35,7 +35,7 @@ struct threading *threading_new(struct arena *arena, enum thread_algorithm algor
 /* Add the messages in the order of their numbers. Nothing is borrowed from them. */
 void threading_add(struct threading *t, const struct thread_message *message);
 
-/* What it has taken from the arena. */
+/* Returns the memory that the threading has taken from the arena. */
 uint64_t threading_bytes(const struct threading *t);
 
 /* Call it once. Returns the first thread, or NULL if there are no messages; `next` leads to the

@@ -1,7 +1,8 @@
 #pragma once
 
-/* An index in SQLite: signatures of folded text, and FTS5 for words; one file an account. A file
- * that is missing, damaged or of other rules is recreated empty. */
+/* A search index in SQLite, with one file for each account. It has signatures (Bloom filters) of
+ * the folded text, and an FTS5 table for words. A file that is missing, damaged or built under
+ * other text rules is recreated empty. */
 
 #include "search/index/index.h"
 
@@ -12,7 +13,7 @@ struct fts5_options {
 	const char *folder; /* created if missing; copied */
 	size_t open_files;  /* limit on open files; only idle ones are closed */
 	uint32_t rules;     /* search_texts_rules() */
-	bool has_words;     /* can be asked for words too, after index_want_words() */
+	bool has_words;     /* supports word queries, after index_want_words() */
 	bool has_attached;  /* index attachments too; requires has_words */
 };
 

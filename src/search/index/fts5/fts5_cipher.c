@@ -46,7 +46,8 @@ bool page_decrypt(EVP_CIPHER_CTX *cipher, uint8_t *page, uint64_t offset)
 		transform(cipher, false, page, offset) &&
 		EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, PAGE_TAG_BYTES, tag) == 1 &&
 		EVP_CipherFinal_ex(cipher, tag, &length) == 1;
-	/* The WAL's checksums cover the reserved bytes as SQLite had them, which is as zeros. */
+	/* Zero the reserved bytes again, because SQLite computed the WAL's checksums while they
+	 * were zero. */
 	memset(page + TEXT_BYTES, 0, PAGE_CIPHER_BYTES);
 	return is_sound;
 }

@@ -118,7 +118,8 @@ static struct error *open_database(struct op *op, struct fts5_file *file, const 
 	return fts5_run(op, file->db, set_up);
 }
 
-/* An empty file, so that the wish outlives a rebuild and a restart. */
+/* Returns the path of an empty file which marks that the account needs the word table. As a file of
+ * its own, the mark survives a rebuild and a restart. */
 static const char *mark_path(struct op *op, const struct fts5 *fts5, struct account_id account)
 {
 	return arena_printf(
@@ -201,7 +202,8 @@ static struct error *open_or_make(struct op *op, struct fts5 *fts5, struct fts5_
 	struct error *err = open_file(op, fts5, file, &is_outdated);
 	if (!err || err->kind != ERR_CORRUPT)
 		return err;
-	/* An upgrade outdates the index of every account, which is no reason for alarm. */
+	/* Do not warn about an outdated file, because an upgrade can outdate the index of every
+	 * account. */
 	if (is_outdated)
 		log_info(op, "index-outdated", FIELD_ID("account", op, file->account.uuid));
 	else

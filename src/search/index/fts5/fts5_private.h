@@ -21,7 +21,7 @@
 /* A cached count of one mailbox's locations below a UID. We keep it current as we write, which is
  * enough because no other process uses the file. */
 struct fts5_counted {
-	uint64_t mailbox; /* its number; 0: none */
+	uint64_t mailbox; /* the mailbox's row number; 0: nothing is cached */
 	uint32_t below;
 	struct index_held held;
 };
@@ -33,7 +33,7 @@ struct fts5_file {
 	sqlite3 *db;       /* NULL: not open */
 	ino_t inode;
 	bool has_words;
-	uint64_t unproved; /* candidates for whole words that the word table might have proved */
+	uint64_t unproved; /* candidates of whole-word searches while there was no word table */
 	struct fts5_counted counted;
 	sqlite3_stmt *kept[8]; /* see fts5_prepare_kept; the last used first */
 
@@ -45,7 +45,8 @@ struct fts5_file {
 struct fts5 {
 	struct index index;
 	char *folder;
-	const char *main_folder; /* has the marks of the accounts that want words */
+	/* The live index's folder, which has the files of fts5_mark_words(). */
+	const char *main_folder;
 	size_t open_files;
 	uint32_t version;      /* identifies the text rules and the file format */
 	struct mutex lock;     /* guards `files` and the LRU list */
@@ -99,13 +100,13 @@ struct fts5_statement {
 	sqlite3 *db;
 	sqlite3_stmt *stmt;
 	int bound;
-	int result; /* of the first call that failed */
+	int result; /* SQLite's result code of the first call that failed */
 };
 
 MUST_CHECK struct error *fts5_prepare(
 	struct op *op, sqlite3 *db, const char *sql, struct fts5_statement *ret_statement);
-/* The same, but the file keeps the last few statements for reuse: preparing one takes longer than
- * most searches. Those in use at one time must differ. */
+/* As fts5_prepare(), but the file caches the last few statements, because preparing one takes
+ * longer than most searches. The same SQL must not be in use twice at a time. */
 MUST_CHECK struct error *fts5_prepare_kept(struct op *op, struct fts5_file *file, const char *sql,
 	struct fts5_statement *ret_statement);
 void fts5_forget_kept(struct fts5_file *file);
@@ -152,7 +153,8 @@ MUST_CHECK struct error *fts5_read_coverage(struct op *op, struct fts5_file *fil
 MUST_CHECK struct error *fts5_make_signatures(struct op *op, sqlite3 *db);
 MUST_CHECK struct error *fts5_prepare_signatures(
 	struct op *op, sqlite3 *db, struct fts5_statement ret_statements[FTS5_SIGNATURES]);
-/* A document that is not whole gets none, so every scan proposes it. */
+/* Stores a document's signatures. A document whose text was truncated gets none, so it is a
+ * candidate in every scan. */
 MUST_CHECK struct error *fts5_add_signatures(struct op *op,
 	struct fts5_statement statements[FTS5_SIGNATURES], uint64_t document,
 	const struct search_texts *texts);
@@ -179,7 +181,8 @@ MUST_CHECK struct error *fts5_add_words(struct op *op, struct fts5_statement *st
 	uint64_t document, const struct search_texts *texts);
 MUST_CHECK struct error *fts5_add_attached(
 	struct op *op, sqlite3 *db, uint64_t document, struct slice folded);
-/* Adds the documents whose body has a word that begins with this one as it is spelt. */
+/* Adds to `proved` the documents that certainly contain `word`, because a word in their body begins
+ * with exactly these characters. */
 MUST_CHECK struct error *fts5_prove(
 	struct op *op, struct fts5_file *file, struct slice word, struct fts5_proved *proved);
 

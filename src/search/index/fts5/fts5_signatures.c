@@ -6,7 +6,8 @@
 #include "format/search/signature.h"
 #include "search/index/fts5/fts5_private.h"
 
-/* A table for each, so that a search of the subject reads little. */
+/* Each group of fields has its own table of signatures, so that a search of the subject reads
+ * little. */
 static const struct {
 	const char *table;
 	unsigned fields;

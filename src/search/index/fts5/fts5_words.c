@@ -140,8 +140,9 @@ struct slice fts5_words_expression(struct arena *arena, unsigned fields, const s
 	return buf_as_slice(&out);
 }
 
-/* The column `altered` repeats the body's words that differ from their spelling. A document with
- * such a word that begins alike is left to be read. */
+/* The column `altered` repeats the body's words whose indexed form differs from the text, as when
+ * an accent was dropped. A document in which such a word has the prefix is not proved, and must be
+ * read. */
 struct error *fts5_prove(
 	struct op *op, struct fts5_file *file, struct slice word, struct fts5_proved *proved)
 {
@@ -166,7 +167,7 @@ struct error *fts5_prove(
 struct asking {
 	struct arena *arena;
 	const struct index_word_query *query;
-	unsigned fields; /* of one table */
+	unsigned fields; /* the query's fields that the current table has */
 	struct buf sql;
 	struct buf expressions; /* of struct slice, in the order of the parameters from ?2 on */
 	size_t count;

@@ -140,7 +140,7 @@ static bool take_entry(const json_t *hit, uint64_t last, struct index_entry *ent
 	       (!version || take_number(version, &entry->version));
 }
 
-/* Borrowed from `root`. */
+/* Finds the array of hits, which is borrowed from `root`. */
 static struct error *take_hits(struct op *op, const json_t *root, const json_t **ret_hits)
 {
 	TRY(check_search(op, root));

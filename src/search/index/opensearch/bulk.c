@@ -99,7 +99,8 @@ static struct error *send_group(
 	return err;
 }
 
-/* The first write after a pause begins a batch, whose other accounts are still being read. */
+/* After a pause, waits briefly before sending. The first write then belongs to a new batch of
+ * accounts, whose other writes will soon arrive and can share the request. */
 static void wait_for_batch(struct opensearch_bulks *bulks, uint64_t batch_ns)
 {
 	const uint64_t now_ns = clock_monotonic_ns();

@@ -464,7 +464,8 @@ static void name_indexes(
 	shared->write_alias = heap_cstr(slice_printf(arena, "%s-write", name));
 }
 
-/* A node holds only bus.prefetch notifications, which limits the accounts of one batch. */
+/* Limits the interval between batches. A node holds only bus.prefetch notifications, so a longer
+ * interval would not put more accounts into a batch. */
 #define BATCH_MAX_NS (5 * NS_PER_S)
 
 struct error *opensearch_open(

@@ -32,9 +32,9 @@ struct opensearch_share;
 struct opensearch_bulks {
 	struct mutex lock; /* guards this struct and each share's state */
 	struct condition ended;
-	struct opensearch_share *waiting; /* for the next bulk */
+	struct opensearch_share *waiting; /* the writes that wait for the next bulk */
 	bool is_under_way;
-	uint64_t ended_ns; /* of the last bulk */
+	uint64_t ended_ns; /* when the last bulk ended */
 };
 
 struct opensearch {
@@ -46,7 +46,7 @@ struct opensearch {
 	/* The index is named by its mapping. If an index of that name has another number of shards
 	 * than is configured, the name includes the number too. */
 	char *plain_name, *resharded_name;
-	const char *_Atomic index_name; /* one of the two */
+	const char *_Atomic index_name; /* plain_name or resharded_name */
 	uint64_t shards;
 	char *prefix;     /* of all our index names */
 	char *definition; /* the settings and mapping for a new index */
@@ -57,7 +57,7 @@ struct opensearch {
 	_Atomic size_t host;    /* the host to try first */
 	_Atomic uint64_t
 		silent_until_ns;   /* after a failure, requests fail at once until this time */
-	_Atomic unsigned failures; /* in a row */
+	_Atomic unsigned failures; /* consecutive failures */
 	_Atomic bool may_have_old; /* the read alias may point to an outdated index */
 	_Atomic bool is_prepared;  /* the index and aliases are believed to exist */
 };
@@ -117,7 +117,7 @@ MUST_CHECK struct error *opensearch_parse_progress(
 MUST_CHECK struct error *opensearch_parse_hits(struct op *op, struct slice answer, uint64_t last,
 	struct index_entry **ret_entries, size_t *ret_count);
 
-/* Of opensearch_held_query. */
+/* Parses the response to opensearch_held_query(). */
 MUST_CHECK struct error *opensearch_parse_held(
 	struct op *op, struct slice answer, struct index_held *ret_held);
 
@@ -133,7 +133,7 @@ MUST_CHECK struct error *opensearch_parse_total(
  * otherwise. */
 MUST_CHECK struct error *opensearch_parse_bulk(struct op *op, struct slice answer);
 
-/* Of _delete_by_query. ERR_UNAVAILABLE: some matching documents may be left. */
+/* Parses the response to _delete_by_query. ERR_UNAVAILABLE: some matching documents may be left. */
 MUST_CHECK struct error *opensearch_parse_removal(struct op *op, struct slice answer);
 
 /* The number of shards of one index, from flat _settings; 0: the index is not there. */
@@ -188,12 +188,14 @@ const char *opensearch_progress_path(
 
 /* ---- trigrams.c ---- */
 
-/* Returns a text that is no longer and has every trigram of this one. It may have a few more. */
+/* Returns a text that has every trigram of `text`, and perhaps a few more, and is at most as
+ * long. */
 struct slice opensearch_condense(struct arena *arena, struct slice text);
 
 /* ---- words.c ---- */
 
-/* In an index with words: do the documents of this generation have them? All have, or none. */
+/* Do the documents of this generation have word fields? Either all of them do, or none. It applies
+ * only to an index with has_words. */
 bool opensearch_has_words(uint64_t generation);
 
 MUST_CHECK struct error *opensearch_new_generation(struct op *op, struct opensearch *shared,

@@ -59,7 +59,8 @@ static struct error *check_alias(const struct probing *p, size_t host)
 	return NULL;
 }
 
-/* A search also fails if a shard is missing. */
+/* Each host also gets an empty search that allows no partial results, which fails if a shard is
+ * missing. */
 bool opensearch_probe(struct index *index, struct op *op, const _Atomic bool *is_stopping)
 {
 	const struct probing p = {op, ((struct opensearch_view *)index)->shared, is_stopping};

@@ -138,7 +138,8 @@ struct slice opensearch_query(struct arena *arena, struct account_id account, ui
 	opensearch_put_attached(&out, places);
 	if (query && query->only)
 		buf_printf(&out, ",{\"term\":{\"uid\":%u}}", query->only);
-	/* A generation without words has lost no word. */
+	/* A word lookup has nothing to check in a generation without words, so it matches the
+	 * location regardless of its text. */
 	if (query && (!query->is_word || opensearch_has_words(generation)))
 		put_texts(&out, query);
 	buf_append(&out, SLICE("]}}}"));

@@ -35,7 +35,7 @@ struct slice opensearch_condense(struct arena *arena, struct slice text)
 
 	struct buf out = buf_in(arena);
 	uint64_t trigram = 0;
-	size_t starts[3] = {0};  /* of the last three characters */
+	size_t starts[3] = {0};  /* the offsets of the last three characters */
 	size_t from = 0, to = 0; /* the stretch that is still growing */
 	for (size_t at = 0, count = 1; at < text.len; count++) {
 		starts[0] = starts[1];

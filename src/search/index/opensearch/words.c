@@ -4,8 +4,8 @@
 
 #include "base/random.h"
 
-/* Set in a generation without words; older releases never set this bit. A field for it would
- * change the mapping, and so rebuild the index of every account. */
+/* This bit is set in the number of a generation that has no words; older releases never set it. A
+ * separate field would change the mapping, and so rebuild the index of every account. */
 #define GENERATION_LACKS_WORDS (UINT64_C(1) << 63)
 
 bool opensearch_has_words(uint64_t generation)

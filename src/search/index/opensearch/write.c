@@ -318,7 +318,8 @@ static bool is_dropping(const struct index_state *state)
 	return state->cursor == CURSOR_DROPPING && !state->covered_count;
 }
 
-/* A drop applies to whatever is there, so a writer that gets in between only repeats this step. */
+/* Sets the account's cursor to CURSOR_DROPPING. A drop applies to any state of the index, so after
+ * a conflict with another writer it just tries again. */
 static struct error *mark_as_dropping(struct op *op, const struct opensearch_view *view,
 	struct account_id account, struct opensearch_progress *ret_now)
 {
@@ -339,14 +340,15 @@ static struct error *mark_as_dropping(struct op *op, const struct opensearch_vie
 	}
 }
 
-/* The account's document first stops covering anything, and goes last. */
+/* Drops one view of an account. The account's document loses its coverage first, then the locations
+ * are removed, and the document is deleted last. */
 static struct error *drop_view(
 	struct op *op, const struct opensearch_view *view, struct account_id account)
 {
 	struct opensearch *shared = view->shared;
 	struct opensearch_progress was, live = {0};
 	TRY(mark_as_dropping(op, view, account, &was));
-	/* Else another writer has finished the drop. */
+	/* There is nothing to drop, or another writer has finished the drop. */
 	if (!was.found || !is_dropping(&was.state))
 		return NULL;
 	if (view->is_beside)
@@ -354,7 +356,8 @@ static struct error *drop_view(
 			op, shared->write_alias, &shared->live, account, &live));
 	else
 		TRY(opensearch_forget_words(op, shared, account));
-	/* After a swap that was cut off, this generation is in use and the old one is left. */
+	/* After an interrupted swap, the staging generation is already the live one. Then keep it,
+	 * and remove the old generation instead. */
 	bool is_in_use = live.found && live.state.id == was.state.id;
 	TRY(remove_documents(op, shared, account,
 		is_in_use ? (struct removal){.kept_generation = was.state.id}
@@ -384,7 +387,8 @@ struct error *opensearch_swap(struct index *index, struct op *op, struct account
 		return op_fail(op, ERR_NOT_FOUND, "no rebuilt index exists");
 	TRY(change_progress(
 		op, view, account, &was, "PUT", progress_body(op, account, &made.state)));
-	/* If this repeats a swap that was cut off, the old generation is no longer known. */
+	/* If this repeats an interrupted swap, the old generation's number is no longer known, so
+	 * all but the new generation are removed. */
 	bool is_repeated = was.state.id == made.state.id;
 	if (was.found)
 		TRY(remove_documents(op, view->shared, account,
