@@ -54,9 +54,9 @@ struct catalog_thread {
  * reader is the account's owner, it changes with every commit. */
 struct catalog_state {
 	uint64_t modseq;
-	uint64_t basis; /* MODSEQs are comparable only if this is equal */
-	/* Each message is a thread of its own. Threads are formed over the whole account, so they
-	 * would tell a reader about the mail in folders that the reader cannot see. */
+	uint64_t basis; /* the MODSEQs of two states are comparable only if this is equal */
+	/* If set, each message is a thread of its own. Real threads span the whole account, so they
+	 * would reveal mail in folders that the reader cannot see. */
 	bool hides_threads;
 };
 

@@ -25,7 +25,7 @@ struct kept_changes {
  * loaded again. */
 struct catalog_contents {
 	struct arena arena;
-	struct arena slot_names; /* replaced with each update */
+	struct arena slot_names; /* the folders' keyword names; replaced with each update */
 	struct id_table folders, messages, threads;
 	struct hash_map keyword_sets;
 	struct catalog_message **by_date;

@@ -36,7 +36,8 @@ struct copy_history {
 	uint64_t added, removed; /* MODSEQs; added is 0 if before the window, removed if never */
 	bool has_new_flags;      /* its flags changed between the SINCE and UNTIL states */
 	bool is_marked, is_mark_known; /* whether \Deleted is set after the last log item */
-	bool is_deleted_toggled_later[MOMENTS]; /* \Deleted changed an odd number of times since */
+	/* For each moment: whether \Deleted has changed an odd number of times since then. */
+	bool is_deleted_toggled_later[MOMENTS];
 };
 
 struct reading {
@@ -162,7 +163,7 @@ static struct error *take_account_row(
 		r->has_changed_special_use |=
 			patches_column(change, offsetof(struct account_mailbox, special_use));
 	}
-	/* UIDVALIDITY is renewed after a restore. */
+	/* A renewed UIDVALIDITY means that the account was restored, so the changes are unknown. */
 	r->is_known &= !row.former_uidvalidities.len;
 	return NULL;
 }

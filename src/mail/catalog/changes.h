@@ -32,7 +32,7 @@ struct catalog_changes {
 	struct slice *subscriptions;         /* the names whose subscription has changed */
 	size_t subscription_count;
 	bool has_deleted_folder;
-	/* An existing folder's special use changed, also by deletion. */
+	/* An existing folder's special use has changed, which its deletion can also cause. */
 	bool has_changed_special_use;
 };
 

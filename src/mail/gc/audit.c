@@ -1,3 +1,10 @@
+/* Verifies stored content against the rows that refer to it. This finds orphans: content on no work
+ * list, such as that left by a node that crashed between storing and committing.
+ *
+ * An audit only reports orphans, and then walks the messages, to find those whose content is
+ * missing. Orphan collection (the tidy task) files old orphans as candidates for reclaim.c, which
+ * checks them again after another grace period. README.md gives the order of the checks. */
+
 #include "mail/store/internal.h"
 
 #include <stdlib.h>
@@ -16,13 +23,6 @@
 #include "mail/gc/candidates.h"
 #include "mail/gc/gc.h"
 #include "storage/schema/content.h"
-
-/* Verifies stored content against the rows that refer to it. This finds orphans: content on no work
- * list, such as that left by a node that crashed between storing and committing.
- *
- * An audit only reports orphans, and then walks the messages, to find those whose content is
- * missing. Orphan collection (the tidy task) files old orphans as candidates for reclaim.c, which
- * checks them again after another grace period. README.md gives the order of the checks. */
 
 #define PAGE BATCH_LIMIT(512)
 #define MESSAGES_PAGE 64 /* each message costs a request to the content store */
@@ -344,7 +344,7 @@ static struct error *file_content(
 {
 	struct buf detail = buf_in(&op->arena);
 	bool has_location;
-	/* Invariant 10 of README.md. */
+	/* Only the second pass files orphans, and only old ones (invariant 10 of README.md). */
 	INVARIANT(a->is_collecting && blob_put_us(orphans->blob) < a->collect_before_us);
 	struct mutations places = {.arena = &op->arena};
 	for (size_t i = 0; i < count; i++) {

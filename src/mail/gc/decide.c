@@ -351,8 +351,8 @@ static struct error *keep_if_alive(struct op *op, struct mail_store *store, stru
 	const struct repair_scope scope = {.pace = is_running, .pace_context = store};
 	struct account_repair_report report = {0};
 	bool is_document = false, lives = false;
-	/* A document may have been released by a change that a merge of generations has dropped. It
-	 * is then still current. */
+	/* A document's content may have been released by a change that a merge of generations has
+	 * since dropped. It is then still the current version, and must stay. */
 	if (!ID_IS_NIL(c->account))
 		TRY(document_is_current(op, store, c->account, c->blob, &is_document));
 	if (!is_document)

@@ -107,7 +107,8 @@ static struct error *erase_subjects(
 
 static void delete_summary(struct mutations *out, const struct candidate *c, uint64_t now_us)
 {
-	/* Invariants 5 and 2 of README.md. */
+	/* The message has no location, and a purge is recorded in its deletion record (invariants 5
+	 * and 2 of README.md). */
 	INVARIANT(!c->has_location || is_planted(BUG_FORGOTTEN_LOCATION));
 	INVARIANT(!c->is_purged || (c->has_deletion && c->gone.state == GONE_PURGED));
 	mutations_delete(out, &message_table, key_id(out->arena, c->message.uuid),
@@ -144,9 +145,9 @@ static struct error *delete_messages(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
 	struct arena *arena = &op->arena;
-	/* This version is taken before sharers_protect_blob() writes a reference. So the protective
-	 * reference survives the deletes for a candidate that orphan collection filed for the same
-	 * blob. */
+	/* Take the deletes' version before sharers_protect_blob() writes its reference. That
+	 * reference then has a higher version, and survives the deletes for a candidate that orphan
+	 * collection filed for the same blob. */
 	const uint64_t now_us = clock_realtime_us();
 	TRY(keep_if_reference_is_lost(op, batch, list, count));
 	struct mutations first = {.arena = arena};

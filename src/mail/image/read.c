@@ -497,7 +497,8 @@ static struct error *add_log_segment(struct reading *r, uint32_t segment, bool *
 	return NULL;
 }
 
-/* Only the current segment can be empty before the log has expired. */
+/* Adds the trimmed log, from the current segment backwards. An older segment is empty only if it
+ * has expired, so the walk stops there. */
 static struct error *add_trimmed_log(struct reading *r)
 {
 	const struct account_static *state = &r->head.state;

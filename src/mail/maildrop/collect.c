@@ -71,7 +71,8 @@ struct round {
 	void *context;
 };
 
-/* A damaged entry does not say whose row to delete, so its content is kept. */
+/* A damaged entry does not name the account whose message row must be deleted, so that message's
+ * content is kept. */
 static struct error *collect_some(struct op *op, struct maildrops *drops, struct slice bucket,
 	const struct engine_row *entries, size_t count)
 {

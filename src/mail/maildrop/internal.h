@@ -27,12 +27,12 @@ static inline uint32_t week_of(struct message_id id)
 	return (uint32_t)(uuid_made_at_us(id.uuid) / WEEK_US);
 }
 
-/* listing.c */
+/* Defined in listing.c. */
 enum listing_reach { LIST_HERE, LIST_EVERYWHERE_IF_POSSIBLE, LIST_EVERYWHERE };
 MUST_CHECK struct error *list_messages(struct op *op, struct maildrops *drops,
 	struct account_id account, enum listing_reach reach, struct maildrop_listing *ret_listing);
 
-/* usage.c */
+/* Defined in usage.c. */
 MUST_CHECK struct error *maildrop_quota(struct op *op, struct mail_store *store,
 	struct account_id account, bool is_for_limit, bool may_be_cached, struct quota *ret_quota);
 void usage_add(struct maildrops *drops, struct account_id account, uint64_t size);

@@ -168,8 +168,8 @@ static struct error *finish(struct salvage *s, struct engine_rows *ret_rows)
 	return NULL;
 }
 
-/* An account without an INBOX counts as removed, and would get no mail back from a merge. Here the
- * row may only be missing. */
+/* Adds an INBOX if the salvaged rows have none. Its row may just be missing here, and an account
+ * without an INBOX counts as removed and would get no mail back from a merge. */
 static void ensure_inbox(struct salvage *s, struct account_id generation)
 {
 	struct hash_cursor cursor = {0};

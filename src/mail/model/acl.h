@@ -18,13 +18,14 @@ enum right {
 	RIGHT_DELETE_MAIL = 1 << 8, /* t: \\Deleted */
 	RIGHT_EXPUNGE = 1 << 9,     /* e */
 	RIGHT_ADMIN = 1 << 10,      /* a */
-	/* The next two rights have no IMAP letter, so no IMAP or JMAP client can grant them. From
-	 * feature level 3 on. */
+	/* The next two rights exist from feature level 3 on. They have no IMAP letter, so no IMAP
+	 * or JMAP client can grant them. */
 	RIGHT_WHOLE_ACCOUNT =
 		1 << 11, /* the folder is subscribed; on INBOX, new folders inherit the entry */
 	RIGHT_SEND_AS = 1 << 12, /* on INBOX: may send with the owner's addresses */
-	/* From feature level 9 on. It grants nothing, and marks an entry that ends when the owner,
-	 * who has left, is enabled again. */
+	/* This bit grants nothing. It marks an entry that hands a leaver's mail over to a
+	 * colleague, and that ends when the leaver is enabled again. It exists from feature level 9
+	 * on. */
 	RIGHT_UNTIL_RETURN = 1 << 13,
 };
 #define RIGHTS_ALL 0x7ffU

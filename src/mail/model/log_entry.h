@@ -42,7 +42,8 @@ enum log_item_kind {
 
 enum log_row_action { LOG_ROW_PUT, LOG_ROW_PATCH, LOG_ROW_DELETE };
 
-/* With an empty key, the row is that of the item's mailbox, or the static row if that is nil. */
+/* A change to one row of the account's partition. An empty key means the row of the item's mailbox,
+ * or the static row if the mailbox id is nil. */
 struct log_account_row {
 	enum log_row_action action;
 	struct slice key;

@@ -33,8 +33,7 @@ void uid_set_add_range(struct uid_set *set, uint32_t first, uint32_t last)
 		first = last;
 		last = swapped;
 	}
-	/* The first range that overlaps or touches [first, last], and the one after the last such.
-	 */
+	/* Find the ranges [from, to) that overlap or touch [first, last]. */
 	size_t from = find_range(set, first ? first - 1 : 0);
 	size_t to = from;
 	while (to < set->count && (last == UINT32_MAX || set->ranges[to].first <= last + 1)) {

@@ -33,9 +33,9 @@ struct log_share {
 	struct row_changes others;
 	struct hash_map marks; /* the restores and purges in the log, for repair_vault() */
 	bool was_full;
-	struct buf
-		later_keys; /* vault_add_key() of each log row since take_full was first called */
-	uint64_t first;     /* MODSEQ of the log's first row; 0: it has none */
+	/* The idempotency keys (vault_add_key()) of the log rows since take_full first ran. */
+	struct buf later_keys;
+	uint64_t first; /* MODSEQ of the log's first row; 0: it has none */
 	bool has_beginning;
 	/* The first MODSEQ after the log's last gap, or 0 if it has none. The log determines a
 	 * row's value only if it is complete since the row was created. */

@@ -48,7 +48,8 @@ static void start_backoff(struct mail_store *store, struct uuid subject)
 }
 
 /* Read-only commands may use a weaker consistency level and a cached head. Repair writes, so it
- * must not. The cached head has just proved doubtful, so it stays refused after the repair too. */
+ * must use neither. The cached head may be what is wrong, so the operation does not use it after
+ * the repair either. */
 #define BEGIN_REPAIR(op)                   \
 	(op)->accepts_cached_head = false; \
 	OP_MODE(op, allows_stale_read, false)

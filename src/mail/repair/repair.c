@@ -1,3 +1,7 @@
+/* Repair compares derived data with its source. Message rows, locations and vault rows are verified
+ * against the log, as far back as it is kept. For older messages, the message rows are
+ * authoritative. The map and the counters are verified against the rows. */
+
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
@@ -10,12 +14,8 @@
 #include "mail/store/messages/message_rows.h"
 #include "mail/vault/vault.h"
 
-/* Repair compares derived data with its source. Message rows, locations and vault rows are verified
- * against the log, as far back as it is kept. For older messages, the message rows are
- * authoritative. The map and the counters are verified against the rows. */
-
-/* The log is read once for each share of the rows (log_share.h). At this number of shares, they
- * grow larger instead of more numerous. */
+/* The log is read once for each share of the rows (log_share.h). There are at most this many
+ * shares; with more changes, each share grows instead. */
 #define SHARES_MAX 32
 
 /* A map takes one request, so for pacing this many of its messages count as one row. */

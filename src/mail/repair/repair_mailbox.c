@@ -1,3 +1,8 @@
+/* Verifies one mailbox's message rows, map and counters against each other. The counters are in the
+ * head, and are authoritative. Of the rows and the map, the one that matches the counters is right;
+ * if both have a message, the newer entry wins. So a resurrected or stale row can be repaired even
+ * after its log has expired. If neither matches, the damage is reported. */
+
 #include "mail/snapshot/map.h"
 #include "mail/store/internal.h"
 
@@ -7,11 +12,6 @@
 #include "base/parallel.h"
 #include "base/suspects.h"
 #include "mail/store/content/read_ahead.h"
-
-/* Verifies one mailbox's message rows, map and counters against each other. The counters are in the
- * head, and are authoritative. Of the rows and the map, the one that matches the counters is right;
- * if both have a message, the newer entry wins. So a resurrected or stale row can be repaired even
- * after its log has expired. If neither matches, the damage is reported. */
 
 METRIC_COUNTER(drift, "drift_total", "Counts that differed from the rows; any such count is a bug");
 METRIC_COUNTER(lost, "rows_lost_total", "Messages whose row could not be recovered");

@@ -233,7 +233,8 @@ static struct error *refresh_chunk(struct op *op, const struct changed_chunk *at
 		TRY(map_decode_chunk(op, map.chunk, at->chunk, builder));
 	}
 	/* The stored chunk is new enough, but may have reached only some replicas. It is written
-	 * again, because the caller then raises `mapped`, below which nobody reads the log. */
+	 * again, because the caller then raises `mapped`, and readers of the map skip the log below
+	 * that. */
 	if (as_of <= map.as_of) {
 		mutations_put(out, &mailbox_map_table, stored->partition, stored->key,
 			stored->row.value, stored->row.version);

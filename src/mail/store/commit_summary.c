@@ -6,7 +6,8 @@
 #include "mail/store/store.h"
 #include "storage/commit/commit.h"
 
-/* Changes that were committed together are announced by their last MODSEQ only. */
+/* A summary starts this long before the first MODSEQ, because a group of changes that were
+ * committed together is announced by its last MODSEQ only. */
 #define TOGETHER_US UINT64_C(100000)
 
 struct summarising {

@@ -60,7 +60,8 @@ static struct error *collect_gone(struct op *op, struct log_visit *visit, const 
 	struct locations *locations = visit->context;
 	struct log_item item;
 	visit->is_done = !visit->is_complete;
-	/* Only the marks of the vault are empty commits with an idempotency key. */
+	/* An empty commit with an idempotency key always logs a purge or a restore from the
+	 * vault. */
 	locations->has_purge |= !row->row.entry.len && row->row.once_key.len;
 	if (!row->row.entry.len || visit->is_done)
 		return NULL;

@@ -17,7 +17,8 @@ struct account_changes {
 	/* False if `since` is not in the account's history (it was restored from an older copy), or
 	 * the log does not reach back that far. The caller must then rebuild its data. */
 	bool is_complete;
-	/* A deleted message has left the vault early, by a purge or for another account. */
+	/* A deleted message has left the vault early: it was purged, or restored to another
+	 * account. */
 	bool has_purge;
 	size_t log_rows;               /* the number of log rows read */
 	struct account_location *gone; /* the message locations removed after `since` */

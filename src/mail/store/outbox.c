@@ -41,7 +41,8 @@ void plan_send_step(
 	log_rows(op, plan);
 }
 
-/* A later mail may have an entry with the same id, but not with the same content. */
+/* Is this entry in the outbox? The content is compared too, because a later mail may have an entry
+ * with the same id. */
 static bool find_planned(
 	struct commit_plan *plan, const struct outbox_entry *entry, struct uuid *ret_queue_id)
 {

@@ -140,7 +140,8 @@ struct mailbox_numbers {
 	uint64_t modseq; /* the account's MODSEQ */
 	uint64_t mapped;
 	uint64_t trimmed;
-	struct engine_read *map; /* the only chunk, read after these numbers; NULL: not read */
+	/* The map's only chunk, read after the members above; NULL if it has not been read. */
+	struct engine_read *map;
 };
 
 static struct error *copy_numbers(struct op *op, const struct head *head, void *context)

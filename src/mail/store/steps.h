@@ -30,8 +30,8 @@ void plan_send_step(
  * their content, checks the idempotency key, and cleans up after a failure. */
 struct append;
 struct append_plan {
-	const struct append_request
-		*requests; /* the first has the account and the idempotency key, even if unused */
+	/* The first request supplies the account and the idempotency key, even if it is unused. */
+	const struct append_request *requests;
 	size_t count;
 	struct error *(*plan)(
 		struct op *op, struct commit_plan *plan, struct append *append, void *context);

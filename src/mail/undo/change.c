@@ -126,7 +126,7 @@ struct error *message_title_get(struct op *op, struct mail_store *store, struct 
 		key_kind_row(&op->arena, MESSAGE_SUMMARY), READ_NORMAL, &found, &row));
 	if (!found || row_decode(op, &message_summary_row, row.value, &summary))
 		return NULL;
-	/* The rows of a purged message stay until the collector has run. */
+	/* Hide the title of a purged message, whose rows stay until garbage collection has run. */
 	struct message_deletion gone;
 	TRY(engine_get(mail_store_engine(store), op, &message_table, ID_SLICE(id),
 		key_kind_row(&op->arena, MESSAGE_DELETION), READ_NORMAL, &found, &row));

@@ -17,7 +17,8 @@ struct change {
 	struct actor actor;
 	struct log_item *appends;
 	size_t append_count;
-	/* For a move: the appends' sources, in the same order; or NULL. */
+	/* For a move, the item that removes the appends' sources, in the same order; otherwise
+	 * NULL. */
 	const struct log_item *move;
 	const struct log_item *deletion; /* the item that deletes messages, or NULL */
 	const struct log_item *flags;    /* the first flag change, or NULL */

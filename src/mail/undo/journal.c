@@ -33,7 +33,8 @@ struct folder {
 	struct mailbox_id id;
 	struct slice path;
 	bool is_live, is_readable;
-	struct message_id *cleaned; /* what the server expunged after the folder was deleted */
+	/* The messages that the server expunged after the folder's deletion. */
+	struct message_id *cleaned;
 	size_t cleaned_count;
 };
 

@@ -16,7 +16,8 @@
 
 struct mailbox_history {
 	struct folder *folder;
-	const struct author *deleted_by; /* the later expunges are attributed to this author */
+	/* The author of the folder's deletion, to whom the later expunges are attributed. */
+	const struct author *deleted_by;
 };
 
 struct replay {
@@ -531,7 +532,8 @@ struct start {
 	size_t deleted_count;
 };
 
-/* A failover begins a new log. */
+/* Records the paths of the live folders, and lists the deleted ones. A failover begins a new log,
+ * so nothing is known before the creation of the new generation's INBOX. */
 static struct error *take_head(struct op *op, const struct head *head, void *context)
 {
 	struct start *start = context;

@@ -56,7 +56,7 @@ const char *undo_grant_code(struct op *op, const struct undoing *u)
 			has_any = true;
 			sha256_of(slice_from_cstr(text_of(op, history, folder, grantee, rights)),
 				digest);
-			/* The order of the folders does not matter. */
+			/* Add the digests up, so that the order of the folders does not matter. */
 			for (size_t k = 0; k < sizeof(sum); k++)
 				sum[k] += digest[k];
 		}

@@ -52,7 +52,7 @@ struct undo_report {
 	struct undo_line *lines;
 	size_t line_count;
 	size_t lines_of[LINE_KIND_END]; /* line counts by kind, including the lines left out */
-	const char *grant_code;         /* NULL: the undo gives nobody access */
+	const char *grant_code;         /* NULL if the undo grants no access rights */
 };
 
 /* Reports what account_undo would do. It lists every grant. */

@@ -55,7 +55,7 @@ MUST_CHECK struct error *vault_read_rows(struct op *op, struct mail_store *store
 	struct account_id account, const struct message_id *ids, size_t count,
 	struct message_rows *ret_rows);
 
-/* Returns the empty commit that logs the mark, with the key of vault_mark_key(). */
+/* Returns the empty commit that logs a restore or a purge, with the key of vault_mark_key(). */
 struct commit_change vault_mark_change(struct op *op, struct message_id id,
 	const struct message_rows *rows, enum gone_state state);
 

@@ -44,7 +44,7 @@ static struct error *refuse_if_held(
 			  : NULL;
 }
 
-/* A purged message that was restored, and the message that it first was. */
+/* A purged message that came from a restore, and its origin (messages/origin.h). */
 struct restored {
 	struct message_id copy, origin;
 };
@@ -77,7 +77,8 @@ static struct message_id origin_of(struct message_id id, const struct message_ro
 	return is_restored ? (struct message_id){rows->summary.origin_id} : id;
 }
 
-/* `scope` is an account, or the origin itself. */
+/* Records that a message with this origin was purged. `scope` is the row's partition: an account
+ * id, or the origin itself. */
 static void add_origin(
 	struct mutations *out, struct uuid scope, struct uuid origin, struct message_id id)
 {
@@ -181,8 +182,8 @@ static struct error *add_earlier_copy(
 	return NULL;
 }
 
-/* Also purges the earlier copies of restored messages. A restore makes a copy, and the vault then
- * no longer lists the message that it was made from, so no purge could name that. */
+/* Also purges the earlier copies of restored messages. A restore makes a new copy, and the vault
+ * then no longer lists the old one, so a user could not purge that one directly. */
 static struct error *add_earlier_copies(struct op *op, struct mail_store *store,
 	struct purging *purging, const struct restored *restored, size_t restored_count)
 {

@@ -1,5 +1,6 @@
-/* The mark is durable before the expunge, so there is no moment at which the user could restore the
- * message. It also lists the folders, because the deletion record has only the last. */
+/* Recalls messages into the vault, and puts them back. The recall mark is durable before the
+ * expunge, so there is no moment at which the user could restore the message. The mark also lists
+ * the message's folders, because the deletion record has only the last one. */
 
 #include "mail/vault/recall.h"
 
@@ -127,7 +128,8 @@ static struct error *find_locations(struct op *op, struct mail_store *store,
 
 /* ---- Reading ---- */
 
-/* A restored message has a new id. */
+/* If a deleted message has been restored to a folder, replaces *inout_id by the new id that the
+ * restore gave it. */
 static struct error *find_present_id(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_rows *rows, struct message_id *inout_id)
 {
@@ -159,7 +161,8 @@ static struct error *take_if_same_origin(
 	return NULL;
 }
 
-/* The restored message is in a folder, or has been deleted again. */
+/* Replaces *inout_id by the id of the message's restored copy, which is either in a folder or, if
+ * it was deleted again, in the vault. */
 static struct error *follow_restore(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_rows *rows, struct message_id *inout_id)
 {
@@ -264,7 +267,8 @@ static struct error *find_substitute(struct op *op, struct mail_store *store,
 	return mailbox_create_unshared(op, store, account, path, 0, ret_id);
 }
 
-/* Folders go by their ids, because a path may now lead to a folder with other readers. */
+/* Appends the message to the folders that its recall mark lists. They are found by id, because a
+ * path may now lead to a folder with other readers. */
 static struct error *restore(struct op *op, struct mail_store *store, struct recall_target target,
 	const struct mark *mark, const struct message_rows *rows)
 {

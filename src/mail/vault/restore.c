@@ -103,8 +103,9 @@ static struct error *make_mailbox(struct op *op, struct mail_store *store,
 	return err && err->kind == ERR_EXISTS ? NULL : err;
 }
 
-/* The folder may have been renamed, and its former path may lead to one with other readers. If that
- * one is shared and the message's own is gone, the message goes below Restored-Messages. */
+/* Finds the current path of the folder that the message was deleted from, which may have been
+ * renamed. If that folder is gone and a shared one now has its path, the message goes below
+ * Restored-Messages, so that it gains no readers. */
 static struct error *find_own_path(struct op *op, struct mail_store *store,
 	struct account_id target, const struct message_deletion *gone, struct slice *ret_path)
 {

@@ -35,8 +35,9 @@
 
 /* ---- One message ---- */
 
-/* Returns 0 if only garbage collection ends the retention. The default never hides mail that a long
- * content.grace still keeps. */
+/* Returns the vault's retention, or 0 if only garbage collection ends it. That is so if the
+ * retention is left at its default and content.grace is longer, so that the vault never hides mail
+ * that is still kept. */
 static uint64_t retention_ms(void)
 {
 	const bool grace_decides =
@@ -168,7 +169,7 @@ struct vault_term vault_term_parse(struct arena *arena, struct slice text)
 			text = slice_from(text, fields[i].prefix.len);
 			break;
 		}
-	/* People quote a phrase, as in other searches. */
+	/* Remove quotes around a phrase, which users type as they do in other searches. */
 	if (text.len > 1 && AT(text, 0) == '"' && AT(text, text.len - 1) == '"')
 		text = slice_range(text, 1, text.len - 1);
 	term.folded = utf8_fold(arena, text);
@@ -353,7 +354,8 @@ static struct error *add_stored_entries(struct op *op, void *listing, struct eng
 	return NULL;
 }
 
-/* `modseq` is the account's MODSEQ, which a wrong clock may have put into the future. */
+/* Scans the vault's rows up to now, or up to `modseq` if that is later. That is the account's
+ * MODSEQ, which a wrong clock may have put into the future. */
 static struct error *find_entries(struct op *op, struct listing *l, uint64_t modseq)
 {
 	uint64_t until_us = MAX_OF(clock_realtime_us(), modseq);

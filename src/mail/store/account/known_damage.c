@@ -14,7 +14,7 @@
 struct entry {
 	struct account_id account;
 	unsigned kinds;
-	bool is_stored; /* if false, a refresh from the table must not undo the last change */
+	bool is_stored; /* if false, the table lacks the last change, which a refresh must keep */
 };
 
 static struct mutex lock = MUTEX_INIT;

@@ -104,7 +104,8 @@ struct error *message_content(struct op *op, struct mail_store *store,
 {
 	TRY(suspect_begin_reading(op, message->id.uuid));
 
-	/* Small content has no block checksums to look for. */
+	/* A small message is always read whole, because it has no block checksums with which a
+	 * range could be verified. */
 	const bool is_whole = message->size < PART_MAP_FROM || (!offset && length >= message->size);
 	struct error *err = is_whole ? read_whole_content(op, store, message->id, message->blob_id,
 					       message->size, ret_bytes)

@@ -172,8 +172,8 @@ static struct error *verify(
 	const struct arena_mark mark = arena_mark(&op->arena);
 	struct slice stored;
 	struct error *err = blob_read(store->blobs, op, blob, 0, UINT64_MAX, &stored);
-	/* Other messages have this body, so the damage must become a health finding. Another data
-	 * centre may just not have sent all of it yet. */
+	/* Other messages have this body, so damage must become a health finding. With several data
+	 * centres it is not reported, because the blob may just be partly replicated. */
 	if (err && err->kind == ERR_CORRUPT && !store->engine->has_remote_datacenters)
 		content_damage_found_us = clock_realtime_us();
 	if (!err && !slice_equal(stored, body->bytes))
@@ -209,8 +209,8 @@ static struct error *put_and_publish(
 	body->is_put = !err || !error_nothing_written(err);
 	TRY(err);
 
-	/* A blob that may be stored only here is not published, because a message that shared it
-	 * would not know to send it to the other data centres. */
+	/* A blob that may be stored only in this data centre gets no equal_body row, because a
+	 * message that shared it would not know to send it to the others. */
 	if (sites_wrote_locally_since(store->engine->sites, begun_ns))
 		return NULL;
 

@@ -69,8 +69,8 @@ struct error *held_content_keep(
 	bool found;
 	TRY(get_hold(op, store->engine, id, READ_NORMAL, &found, &hold));
 	hold.until_us = 0;
-	/* A release has deleted the checksum with the row, so it is computed again. Damaged content
-	 * is held all the same. */
+	/* The release has deleted the hold's row with its checksum, so the checksum is computed
+	 * again. Damaged content gets its hold too, without a checksum. */
 	if (!found) {
 		struct slice content;
 		struct error *err = blob_read(store->blobs, op, id, 0, UINT64_MAX, &content);

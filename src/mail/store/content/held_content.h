@@ -1,7 +1,7 @@
 #pragma once
 
 /* Content that belongs to something other than a mailbox message, such as queued mail or an upload.
- * A hold keeps orphan collection away from it. The owner shares it with nobody: delivering it to a
+ * A hold protects it from orphan collection. Held content is never shared: delivering it to a
  * mailbox stores it again. */
 
 #include "mail/store/store.h"

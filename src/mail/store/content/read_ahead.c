@@ -87,7 +87,8 @@ static size_t find_item(const struct read_ahead *ahead, size_t from, size_t to, 
 
 /* ---- Reading a window ---- */
 
-/* A read that bypasses the cache verifies only whole content, and must not fill the cache. */
+/* Should this item be read ahead? An operation that bypasses the cache must not fill it, and
+ * verifies only whole content, so it reads ahead only whole items that stay in the cursor. */
 static bool is_wanted(struct op *op, const struct read_ahead *ahead, const struct ahead_item *item)
 {
 	if (op->bypasses_cache)

@@ -128,7 +128,8 @@ void upload_ahead(struct op *op, struct mail_store *store, struct account_id acc
 	if (!upload_ahead_is_worthwhile(store) || store->is_stopping || must_pause(store, account))
 		return;
 
-	/* A body that may be deduplicated is stored apart from its header, or not at all. */
+	/* Skip messages that are large enough for deduplication, because their body is stored apart
+	 * from their header, or not stored again at all. */
 	uint64_t largest = AHEAD_MESSAGE_MAX, reserved = 0;
 	if (deduplicates_bodies && mail_settings.share_min_bytes && !is_restore)
 		largest = MIN_OF(largest, mail_settings.share_min_bytes);

@@ -36,8 +36,8 @@ MUST_CHECK struct error *documents_list(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *document_is_current(struct op *op, struct mail_store *store,
 	struct account_id account, struct blob_id version, bool *ret_is);
 
-/* Leaves the content to the garbage collection of the account's home, which keeps it if the live
- * generation still has it. */
+/* Releases the content of a document's version to garbage collection in the account's home. That
+ * keeps the content if the live generation still has this version. */
 MUST_CHECK struct error *document_release(
 	struct op *op, struct mail_store *store, struct account_id account, struct blob_id version);
 

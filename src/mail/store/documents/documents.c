@@ -79,11 +79,12 @@ struct error *document_read(
 {
 	struct error *err = read_content(
 		op, store, (struct message_id){version.uuid}, version, 0, UINT64_MAX, ret_content);
-	/* Waiting for a data centre that has been failed over would stop the user's mail. */
+	/* While a data centre is out, retry with a plain read, because waiting for that data centre
+	 * would stop the user's mail. */
 	if (err && err->kind == ERR_UNAVAILABLE && sites_any_is_out(store->engine->sites))
 		err = blob_read(store->blobs, op, version, 0, UINT64_MAX, ret_content);
-	/* No empty document is stored, and a reader would take one for the absence of a document.
-	 */
+	/* Empty content is damage: an empty document is never stored, and a reader would take it
+	 * for a missing one. */
 	if (!err && !ret_content->len) {
 		blob_cache_forget(store->blobs, version);
 		err = op_fail(op, ERR_CORRUPT, "content %s is empty",

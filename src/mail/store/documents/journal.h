@@ -11,7 +11,7 @@
 /* Older versions are forgotten once there are more entries. */
 #define JOURNAL_ENTRIES_MAX 500
 
-/* These numbers are stored. */
+/* These numbers are stored, so they must not change. */
 enum journal_kind { JOURNAL_CREATED, JOURNAL_UPDATED, JOURNAL_DESTROYED };
 
 struct journal_entry {

@@ -149,8 +149,8 @@ static struct error *list_chosen(struct op *op, const struct head *head, void *c
 		struct mailbox_status *status =
 			ARENA_PUSH_SIZED(&op->arena, list->items, list->count, room);
 		fill_status(op, head, mailbox, status);
-		/* A descendant starts with the path, so the next mailbox does too if there is one.
-		 */
+		/* If the mailbox has a descendant, the next path in the list starts with this path.
+		 * Testing that first avoids most lookups. */
 		status->has_children = i + 1 < range.count &&
 				       slice_starts_with(range.items[i + 1]->row.path, path) &&
 				       head_descendants(head, path).count;

@@ -94,9 +94,8 @@ static struct error *find_earlier_append(struct op *op, struct append *append,
 	/* Search only the later log. For applied changes the idempotency row decides, because it
 	 * expires when the key should. */
 	TRY(plan_find_idempotency_key(op, plan, key, append->once_applied, ret_row));
-	/* The log is newer than the idempotency row, so it takes precedence. But once the sender
-	 * has its reply, the key is released: both it and the log row that created it are
-	 * ignored. */
+	/* The log is newer than the idempotency row, so it takes precedence. The exception is a
+	 * released key, for which both the row and the log row that created it are ignored. */
 	bool is_released = append->has_once && append->once.released;
 	if (*ret_row && is_released &&
 		uuid_equal((*ret_row)->row.operation_id, append->once.operation_id))

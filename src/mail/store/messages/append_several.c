@@ -107,8 +107,9 @@ static struct error *write_staged(struct op *op, struct batch *batch)
 	return err && err->kind == ERR_UNCERTAIN ? error_reclassify(err, ERR_UNAVAILABLE) : err;
 }
 
-/* A message must not overtake one that has failed. A retry could not give the earlier one its UID
- * then, and the caller would not know of the later one. */
+/* Fails a message if the one before it has failed. Otherwise it would overtake that one: a retry
+ * could no longer give the earlier message its UID, and the caller would not know that the later
+ * one was appended. */
 static struct error *plan_in_order(struct op *op, struct commit_plan *plan, void *context)
 {
 	const struct member *member = context;
@@ -168,7 +169,8 @@ static void run_batch(struct op *op, struct batch *batch)
 		append_finish(op, &batch->members[i].append, i < batch->count ? NULL : batch->err);
 }
 
-/* Appends the first of the requests, and adds their number to *inout_done. */
+/* Appends one batch from the start of `requests`, and adds the number of appended messages to
+ * *inout_done. */
 static struct error *append_some(struct op *op, struct mail_store *store,
 	const struct append_request *requests, size_t count, struct append_result *results,
 	size_t *inout_done)

@@ -219,7 +219,7 @@ static struct error *plan_on_snapshot(struct op *op, struct flagging *f, struct 
 	TRY(count_deleted_bytes(op, f, plan, snapshot, row, &counted.undeleted, -1));
 	row->highest_modseq = f->modseq = plan_modseq(plan);
 	struct buf entry = log_entry_begin(&op->arena);
-	/* One change never both sets and clears the flag. */
+	/* One change never both sets and clears \Deleted, so one of these sets is empty. */
 	const struct uid_set *toggled =
 		counted.deleted.count ? &counted.deleted : &counted.undeleted;
 	if (f->change->kept_flags || f->change->keeps_keywords)

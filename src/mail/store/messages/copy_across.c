@@ -161,7 +161,8 @@ static struct error *copy_all(struct op *op, struct across *a)
 	struct account_id to = a->copy->to_account;
 	count_running_copy(a->store, to, +1);
 	struct error *err = run_pieces(op, a);
-	/* The intent is still open if the last messages had been expunged. */
+	/* The last commit normally removes the intent. It is still open if the remaining messages
+	 * were expunged before they could be copied. */
 	if (!err)
 		err = pieces_close(op, a->store, to, &a->pieces);
 	if (err) {

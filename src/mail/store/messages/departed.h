@@ -10,7 +10,7 @@ MUST_CHECK struct error *message_find_departed(struct op *op, struct mail_store 
 	struct account_id account, struct message_id id, uint64_t since_us,
 	struct message *ret_message);
 
-/* Takes those out of a list of expunged messages that an administrator has recalled
+/* Removes from a list of expunged messages those that an administrator has recalled
  * (mail/vault/recall.h), because their user may no longer read them. */
 MUST_CHECK struct error *messages_drop_recalled(struct op *op, struct mail_store *store,
 	struct account_id account, struct message *messages, size_t *inout_count);

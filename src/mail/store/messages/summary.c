@@ -273,7 +273,8 @@ static struct error *add_part_map(
 	if (!found)
 		return NULL;
 	TRY(row_decode(op, &message_summary_row, row.value, &columns));
-	/* The other details of an older summary are never used. */
+	/* Keep the existing details, unless the summary's format is so old that they are never
+	 * used. */
 	if (columns.format >= SUMMARY_FORMAT_DETAILS &&
 		!read_details(op, store, message, columns.details, &summary, NULL))
 		return op_fail(op, ERR_CORRUPT, "the details of the summary cannot be read");

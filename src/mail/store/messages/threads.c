@@ -113,7 +113,8 @@ static struct error *copy_applied(struct op *op, const struct head *head, void *
 	return NULL;
 }
 
-/* Keys that share a shard still do after they are hashed with the store's secret. */
+/* Hashes a thread key with the store's secret, in such a way that keys of one shard still share a
+ * shard. */
 static uint64_t keyed(uint64_t key)
 {
 	return keyed_hash_u64(key) / THREAD_SHARDS * THREAD_SHARDS +
@@ -171,7 +172,8 @@ static void learn(struct known_key *known, size_t count, struct slice key, struc
 static struct error *learn_from_entry(
 	struct op *op, struct known_key *known, size_t count, struct slice entry)
 {
-	/* Searching the bytes is cheaper than decoding them, unless there are many keys. */
+	/* Skip an entry whose bytes contain none of the keys. That search is cheaper than decoding
+	 * the entry, unless there are many keys. */
 	bool may_match = count > THREAD_KEYS_MAX;
 	for (size_t i = 0; i < count && !may_match; i++)
 		may_match = slice_find(entry, known[i].key) < entry.len;
