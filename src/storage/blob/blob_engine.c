@@ -259,9 +259,9 @@ static struct error *delete_later_chunks(
 		(struct key_gap){key_kind_row(&op->arena, BLOB_LATER_CHUNK)}, UINT64_MAX);
 }
 
-/* Deletes the chunks that the info row has replaced. Another generation with the info row's version
- * stays, because a concurrent replacement may still win with it. If the blob was removed meanwhile,
- * the replacement's own chunks are deleted. */
+/* Deletes the chunks of generations other than the one that the info row names. Chunks with the
+ * info row's own version stay, because they belong to a concurrent replacement that may still win.
+ * If the blob was removed meanwhile, the replacement's own chunks are deleted. */
 static struct error *delete_replaced_chunks(
 	struct op *op, struct engine *engine, struct slice partition)
 {

@@ -18,7 +18,8 @@
  * content, or at least the header. */
 #define FIRST_READ KIB(64)
 #define HEADER_CACHE_BYTES MIB(1)
-/* A cached header can be outdated at the first read, and the blob be replaced during the second. */
+/* A read may need three attempts: the first can use an outdated cached header, and the blob can be
+ * replaced during the second. */
 #define READS_MAX 3
 
 METRIC_GAUGE(header_bytes, "content_header_cache_bytes",
@@ -60,7 +61,8 @@ static struct error *sealed_put(struct blob_store *store, struct op *op, struct 
 	sha256_of(sealed, digest);
 	struct error *err =
 		blob_put(store->below, op, id, sealed, slice_of(digest, SHA256_SIZE), staged);
-	/* A repeated put has another salt, which a store that does not overwrite refuses. */
+	/* A repeated put produces other bytes, because it has a new salt, and a store that does not
+	 * overwrite refuses them. It succeeds if the stored blob has the same content. */
 	if (err && err->kind == ERR_CORRUPT && store->encrypter &&
 		!blob_read(store, op, id, 0, UINT64_MAX, &sealed) && slice_equal(sealed, content))
 		return NULL;
@@ -253,7 +255,8 @@ static void read_once(
 	}
 }
 
-/* An outdated header may name a key that is no longer in the file. */
+/* Could the read have failed because the blob was encrypted again? That looks like damage, or the
+ * outdated cached header names a key that is no longer in the key file. */
 static bool may_be_replaced(struct blob_store *store, struct op *op, const struct blob_part *part)
 {
 	struct slice header;
@@ -405,7 +408,7 @@ static bool needs_reencryption(struct slice start)
 	       (!name.len || seal_keys_find(keys, name));
 }
 
-/* The result is opened once, because it is about to replace the only copy. */
+/* The result is decrypted once as a check, because it is about to replace the only copy. */
 static struct error *reencrypt(
 	struct op *op, struct blob_id id, struct slice stored, struct slice *ret_renewed)
 {

@@ -52,7 +52,8 @@ MUST_CHECK struct error *blob_keyed_digest(struct blob_store *store, struct op *
 MUST_CHECK struct error *blob_reencrypt_value(
 	struct op *op, struct blob_id id, struct slice stored, struct slice *ret_renewed);
 
-/* Opens a value that is plain, or encrypted with any key of content.key_file. */
+/* Decrypts a value with whichever key of content.key_file it needs. A plain value is accepted
+ * too. */
 MUST_CHECK struct error *blob_open_value(
 	struct op *op, struct blob_id id, struct slice stored, struct slice *ret_value);
 
@@ -61,5 +62,6 @@ MUST_CHECK struct error *blob_open_value(
 MUST_CHECK struct error *blob_reencrypt(
 	struct blob_store *stored, struct op *op, struct blob_id id, uint64_t *ret_bytes);
 
-/* Do the keys of content.key_file open two stored forms of a blob to the same content? */
+/* Do two stored forms of a blob have the same content, once decrypted with the keys of
+ * content.key_file? */
 bool blob_forms_agree(struct op *op, struct blob_id id, struct slice first, struct slice second);

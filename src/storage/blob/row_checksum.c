@@ -5,7 +5,8 @@
 #include "storage/schema/content.h"
 #include "storage/schema/message.h"
 
-/* Any one of the messages that share the content is enough; some may have lost their rows. */
+/* Shared content is verified against at most this many of the messages that share it. One is
+ * enough, but some may have lost their rows. */
 #define SHARERS_TRIED 8
 
 static struct error *read_row(struct op *op, struct engine *engine, struct slice message,
@@ -47,9 +48,9 @@ static struct error *matches_sharer(struct op *op, struct engine *engine, struct
 	return NULL;
 }
 
-/* A header without a salt has the checksum of the content. Encrypted frames are authenticated
- * whenever they are opened, so only unencrypted ones are opened here. `expected` is empty if no row
- * has it. */
+/* Verifies sealed content. A header without a salt has the content's checksum, which must equal
+ * `expected` unless that is empty because no row has it. Only unencrypted frames are opened here,
+ * because encrypted ones are authenticated at every read. */
 static struct error *matches_sealed(struct op *op, struct blob_id id, struct slice bytes,
 	struct slice expected, bool *ret_matches)
 {

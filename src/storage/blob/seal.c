@@ -34,8 +34,9 @@ enum { FLAG_ENCRYPTED = 1 };
 
 /* ---- Idle zstd contexts ---- */
 
-/* A new context asks the processor for its features, which is slow in a virtual machine. So a few
- * are kept for all threads, at about 500 KiB for each pair. */
+/* Creating a zstd context queries the CPU's features, which is slow in a virtual machine. So a few
+ * idle contexts are shared by all threads, at about 500 KiB for each pair of compressor and
+ * decompressor. */
 #define IDLE_CONTEXTS 4
 static void *_Atomic idle_packers[IDLE_CONTEXTS], *_Atomic idle_unpackers[IDLE_CONTEXTS];
 

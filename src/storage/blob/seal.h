@@ -25,7 +25,7 @@ struct seal_header {
 	uint32_t frame_bytes; /* content bytes in each frame but the last */
 	uint32_t frame_count;
 	uint64_t size;        /* the size of the original content */
-	struct slice sha256;  /* of the original content; empty if the header has a salt */
+	struct slice sha256;  /* the original content's checksum; empty if the header has a salt */
 	struct slice lengths; /* the stored length of each frame, 4 bytes each */
 };
 

@@ -96,7 +96,7 @@ static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct
 		return NULL;
 	err = op_wrap(op, err, "store content %s", uuid_text(&op->arena, id.uuid));
 	if (err->kind == ERR_EXISTS)
-		error_reclassify(err, ERR_CORRUPT); /* ids are never reused */
+		error_reclassify(err, ERR_CORRUPT); /* ids are never reused, so this is damage */
 	return err;
 }
 
@@ -288,7 +288,8 @@ struct error *blob_s3_open(
 	return NULL;
 }
 
-/* Nothing is stored below this name, so the listing has no delete markers to walk over. */
+/* Lists the prefix "probe/", under which nothing is stored, so that the listing has no delete
+ * markers to skip. */
 struct error *blob_s3_check(struct op *op, struct blob_store *store)
 {
 	return s3_check_prefix(

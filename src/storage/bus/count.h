@@ -8,7 +8,7 @@ enum bus_event {
 	BUS_PUBLISHED, /* sent to the broker */
 	BUS_CONFIRMED,
 	BUS_REFUSED,  /* refused by the broker */
-	BUS_RETURNED, /* returned, because nobody listens */
+	BUS_RETURNED, /* returned by the broker, because no queue is bound for it */
 	BUS_DROPPED,  /* the queue was full, or the send failed */
 	BUS_RECEIVED,
 	BUS_MALFORMED,

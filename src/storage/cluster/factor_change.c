@@ -13,7 +13,8 @@ struct error *factor_change_begin(
 	TRY(rows_get(engine, op, &factor_change_table, partition, key, &factor_change_row, &found,
 		&last));
 
-	/* If the replication is still the recorded one, that change has failed. */
+	/* If the replication still equals `last.before`, the last change never took effect, and
+	 * needs no repair. */
 	if (found && !has_one_copy && !slice_equal(last.before, current)) {
 		uint64_t repaired_us;
 		TRY(engine->ops->last_repair(engine, op, &repaired_us));

@@ -14,13 +14,13 @@
 
 /* One read of the gate's partition, and the changes that follow from it. */
 struct round {
-	struct uuid node; /* nil: the caller is no node */
+	struct uuid node; /* nil if the caller is not a node */
 	uint32_t supported;
-	bool drops_older_nodes; /* the operator has confirmed that they are stopped */
+	bool drops_older_nodes; /* the operator has confirmed that older nodes are stopped */
 	struct slice partition;
 	uint64_t now_us;
 	struct slice expected; /* the static row; ptr NULL: none */
-	uint32_t enabled;      /* as stored; 0: no level is */
+	uint32_t enabled;      /* the stored level; 0 if none is enabled */
 	uint32_t common;       /* the highest level that every node supports */
 	bool is_registered;
 	struct mutations changes;
@@ -115,8 +115,8 @@ static void take_node(struct op *op, const struct engine *engine, struct round *
 		   (is_older && round->drops_older_nodes)) {
 		mutations_delete(&round->changes, &task_table, round->partition, row->key, 0);
 	} else if (is_damaged && round->enabled >= FEATURE_LEVEL_OLDEST) {
-		/* The node supports at least the enabled level. The replacement blocks higher
-		 * levels until that node registers again or expires. */
+		/* Replace the damaged registration by one at the enabled level, which the node must
+		 * support. That blocks higher levels until the node registers again or expires. */
 		put_node(op, round, row->key, round->enabled);
 		round->common = MIN_OF(round->common, round->enabled);
 	} else {

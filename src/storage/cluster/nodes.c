@@ -139,8 +139,8 @@ static struct error *find_ended_in(
 		struct ended_account ended = {
 			.is_unlock =
 				rows.rows[i].key.len && AT(rows.rows[i].key, 0) == NODE_UNLOCKED};
-		/* A NODE_ENDED row has only the first of these columns, so one row type decodes
-		 * both kinds. */
+		/* A NODE_ENDED row has only the first column of a NODE_UNLOCKED row, so one row
+		 * type decodes both kinds. */
 		struct node_unlocked row;
 		struct error *err = row_decode(op, &node_unlocked_row, rows.rows[i].value, &row);
 		if (engine_skip_damaged(op, &node_table, err))
@@ -174,8 +174,8 @@ struct error *node_find_ended(struct op *op, struct engine *engine, uint64_t sin
 
 /* ---- Sessions that are to end: numbered requests ---- */
 
-/* A reader passes every number below the last one that it has seen, so the lock keeps this
- * process's writes in order. */
+/* Keeps this process's requests in the order of their numbers, because a reader never goes back to
+ * a number below the last one that it has seen. */
 static struct mutex sending_lock = MUTEX_INIT;
 static uint64_t sent_count, sent_version; /* under sending_lock */
 

@@ -68,8 +68,8 @@ struct ended_account {
 MUST_CHECK struct error *node_announce_ended(
 	struct op *op, struct engine *engine, const struct ended_account *ended);
 
-/* Lists the requests that `cursors` has not passed, and advances it unless it fails. The map is
- * empty at first. No clock is involved. */
+/* Lists the requests that are newer than `cursors`, which has a position for each process and is
+ * empty at first. On success it advances `cursors`. No clock is involved. */
 MUST_CHECK struct error *node_take_ended(struct op *op, struct engine *engine,
 	struct hash_map *cursors, struct ended_account **ret_ended, size_t *ret_count);
 

@@ -14,7 +14,7 @@ struct roster_entry {
 	struct uuid id;
 	uint64_t seen_us;
 	uint64_t live_until_ns;
-	uint64_t new_until_ns; /* Until then, a node without a heartbeat may still be alive. */
+	uint64_t new_until_ns; /* until this time, a node without a heartbeat may still be alive */
 	uint64_t clock_lag_us;
 	bool has_missed; /* the last update found no new heartbeat */
 };
@@ -38,7 +38,8 @@ static struct roster_entry observe(
 			entry.has_missed = true;
 			return entry;
 		}
-		/* The heartbeat was written after the last update. */
+		/* The heartbeat was written after the last update, so an earlier timestamp shows
+		 * how far the node's clock lags. */
 		const uint64_t earliest_us =
 			clock_realtime_us() - (now_ns - roster->read_ns) / 1000;
 		entry.clock_lag_us = earliest_us - MIN_OF(earliest_us, node->seen_us);

@@ -186,7 +186,7 @@ static struct error *read_row(struct op *op, struct slice value, struct uuid ope
 			     : NULL;
 }
 
-/* Two attempts can have the same timestamp. */
+/* Sorts events by time, and then by attempt, because two attempts can have the same timestamp. */
 static int by_time(const void *one, const void *other)
 {
 	const struct step_event *a = one, *b = other;

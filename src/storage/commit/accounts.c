@@ -193,7 +193,7 @@ static void measure(struct commit_account *account)
 
 void account_release_leader(struct commit_account *account)
 {
-	INVARIANT(account->is_led); /* README.md, invariant 3 */
+	INVARIANT(account->is_led); /* only the leader may do this (README.md, invariant 3) */
 	measure(account);
 	account->is_led = false;
 	condition_broadcast(&account->leader_released);
@@ -222,7 +222,7 @@ static void replace_head(
 	struct commit_account *account, struct head *fresh, uint64_t current_as_of_ns)
 {
 	mutex_lock(&account->lock);
-	INVARIANT(account->is_led); /* README.md, invariant 3 */
+	INVARIANT(account->is_led); /* only the leader changes the head (README.md, invariant 3) */
 	struct head old = account->head;
 	account->head = *fresh;
 	account->turns_to_measure = 0;

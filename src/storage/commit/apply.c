@@ -210,7 +210,8 @@ static struct error *gather(
 	TRY(log_read_unapplied(op, commit, turn->account, prepare_checkpoint, turn, &turn->log));
 	const struct log_row *rows = turn->log.rows;
 	size_t count = turn->log.count;
-	/* consistency/README.md, invariant 2. Reading the log has already failed on a gap. */
+	/* The rows follow `applied` without a gap (consistency/README.md, invariant 2), or reading
+	 * the log would have failed. */
 	INVARIANT(!count || rows[0].row.previous <= turn->log.applied);
 	INVARIANT(log_is_unbroken(rows, count));
 	TRY(copy_after_commit(op, commit, turn->account));
@@ -259,7 +260,8 @@ static struct error *record_applied(struct op *op, struct commit *commit, struct
 	struct commit_account *account = turn->account;
 	const struct log_row *rows = turn->log.rows;
 	size_t count = turn->log.count;
-	INVARIANT(!turn->err); /* consistency/README.md, invariant 3 */
+	/* `applied` rises only after a successful write (consistency/README.md, invariant 3). */
+	INVARIANT(!turn->err);
 	metric_add(&rows_applied, (int64_t)turn->written.count);
 	if (turn->checkpoint.len)
 		TRY(write_checkpoint(op, commit, turn));
@@ -438,8 +440,9 @@ static struct backlog backlog_of(struct commit *commit, struct account_id accoun
 		->backlog;
 }
 
-/* Reads only the rows that are new since the last turn. Pages that another node has sent are
- * counted until the whole log is applied. */
+/* Returns the account's replication backlog after this turn. It reads only the log rows that are
+ * new since the last turn. Pages that another node has sent stay in the count until the whole log
+ * is applied. */
 static struct backlog backlog_after(
 	struct op *op, struct commit *commit, struct account_id account, const struct turn *turn)
 {
@@ -503,7 +506,8 @@ static void release_account(struct op *op, struct commit *commit, struct account
 	AUTO_LOCK(&commit->pending_lock);
 	struct applier_entry *scheduled =
 		hash_map_find(&commit->applier_entries, ID_SLICE(account));
-	INVARIANT(scheduled->is_taken); /* consistency/README.md, invariant 6 */
+	/* This thread has claimed the account (consistency/README.md, invariant 6). */
+	INVARIANT(scheduled->is_taken);
 	scheduled->is_taken = false;
 	count_failure(op, commit, scheduled, has_failed ? turn->err : NULL);
 	commit->unreplicated -= scheduled->backlog.oldest != 0;

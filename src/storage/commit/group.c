@@ -289,7 +289,7 @@ static struct error *build_cas(struct group_commit *s)
 	struct arena *arena = &s->op->arena;
 	const struct head *head = s->plan.head;
 	struct slice partition = key_epoch(arena, s->account->owner, head->epoch);
-	/* README.md, invariant 1. */
+	/* Every CAS adds a log row and raises the MODSEQ (README.md, invariant 1). */
 	INVARIANT(s->plan.log_count && s->plan.state.modseq > s->expected_modseq);
 	s->epoch = head->epoch;
 	s->plan.state.orders = sites_digest(s->commit->engine->sites);
@@ -390,7 +390,8 @@ static struct error *replicate_group(struct group_commit *s)
 static void install(struct group_commit *s, uint64_t sent_ns)
 {
 	mutex_lock(&s->account->lock);
-	INVARIANT(s->account->is_led); /* README.md, invariant 3 */
+	/* Only the leader changes the head (README.md, invariant 3). */
+	INVARIANT(s->account->is_led);
 	s->account->current_as_of_ns = MAX_OF(s->account->current_as_of_ns, sent_ns);
 	s->account->confirmed = s->plan.state.modseq;
 	s->account->cas_latency_ns = clock_monotonic_ns() - sent_ns;
@@ -757,7 +758,8 @@ static void wake_group(struct commit_change *group)
 {
 	while (group) {
 		struct commit_change *next = group->next;
-		INVARIANT(group->is_settled && !group->is_done); /* README.md, invariant 7 */
+		/* A change is released only once its group is settled (README.md, invariant 7). */
+		INVARIANT(group->is_settled && !group->is_done);
 		if (group->is_idle)
 			group->modseq = 0;
 		group->is_done = true;
@@ -801,7 +803,8 @@ static void begin_change(struct op *op, struct commit_change *change)
 struct error *commit_run(
 	struct op *op, struct commit *commit, struct account_id id, struct commit_change *change)
 {
-	/* This thread may commit others' changes, and resolve an uncertain commit. */
+	/* The memory ceiling must not interrupt this thread, because it may commit other threads'
+	 * changes, and resolve an uncertain commit. */
 	MEMORY_EXEMPT();
 	uint64_t begun = clock_monotonic_ns();
 	begin_change(op, change);

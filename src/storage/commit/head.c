@@ -373,7 +373,7 @@ struct error *head_build(struct op *op, const struct engine_rows *rows, struct h
 static void add_rows(struct arena *arena, const struct hash_map *map, enum account_row_kind kind,
 	size_t row_offset, struct engine_rows *out)
 {
-	/* The head keeps only the names of subscriptions. */
+	/* The head keeps only the names of subscriptions, so each gets this constant row. */
 	static const struct account_subscription subscription = {.modseq = 1};
 	struct hash_cursor cursor = {0};
 	struct slice id;

@@ -171,7 +171,8 @@ static struct error *write_row(struct op *op, struct engine *engine, struct acco
 		.version = VERSION};
 	ROUTE_VIA(op, NULL);
 	struct error *err = engine_write(engine, op, &row, 1, durability);
-	/* The row changes no mail, so the caller may simply try again. */
+	/* An uncertain write of this row changes no mail, so it is reported as a refusal, which the
+	 * caller may retry. */
 	if (err && err->kind == ERR_UNCERTAIN)
 		error_reclassify(err, ERR_UNAVAILABLE);
 	return err;

@@ -204,7 +204,8 @@ static struct error *refresh_head(
 	TRY(op_wait(op));
 	struct error *err = is_fresh ? poll_shared(op, commit, account, &is_fresh) : NULL;
 	bool is_shown = false;
-	/* If this fails too, `err` is the better explanation. */
+	/* If the relaxed poll fails too, its error is dropped, because `err` is the better
+	 * explanation. */
 	if (engine_may_read_relaxed(op, err) && !poll_relaxed(op, commit, account, &is_shown) &&
 		is_shown)
 		return NULL;

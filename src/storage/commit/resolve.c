@@ -169,7 +169,8 @@ struct error *commit_resolve(
 	enum verdict verdict = VERDICT_UNKNOWN;
 	struct error *err = decide(op, commit, account, entry, &verdict);
 	if (!err) {
-		INVARIANT(verdict != VERDICT_UNKNOWN); /* README.md, invariant 8 */
+		/* An uncertain commit is settled only by a verdict (README.md, invariant 8). */
+		INVARIANT(verdict != VERDICT_UNKNOWN);
 		*ret_applied = verdict == VERDICT_APPLIED;
 		err = settle(op, commit, entry, *ret_applied);
 	}

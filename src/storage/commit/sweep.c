@@ -177,7 +177,8 @@ static struct error *inspect_last(
 {
 	const struct engine *engine = s->commit->engine;
 	*ret_found = (struct inspection){engine, FOUND_CLEAN};
-	/* Only an account's home makes the serial read. */
+	/* With several data centres, inspect first, so that only the account's home goes on to the
+	 * serial read. */
 	if (!engine->is_shared || sites_are_several(engine->sites))
 		TRY(inspect(s, account, ret_found));
 	if (ret_found->finding != FOUND_CLEAN || !engine->is_shared)
@@ -378,7 +379,7 @@ static struct error *check_recent(struct sweep *s)
 /* ---- Old buckets ---- */
 
 /* Finds the markers of accounts that certainly do not exist, with concurrent reads. If a read
- * fails, none is found, and each account's own check reports the failure. */
+ * fails, no account counts as absent, and each account's own check reports the failure. */
 static void find_absent(
 	struct sweep *s, const struct engine_row *markers, size_t count, bool *ret_is_absent)
 {

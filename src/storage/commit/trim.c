@@ -1,5 +1,5 @@
 /* Trims an account's log tail by moving its older rows to account_log, and keeps mailbox_map up to
- * date so that opening a mailbox seldom needs those rows. */
+ * date so that opening a mailbox rarely needs those rows. */
 
 #include "storage/commit/commit_private.h"
 

@@ -50,7 +50,8 @@ static struct error *read_marks(struct op *op, struct engine *engine,
 	return NULL;
 }
 
-/* Tolerates the mark of a clock that is one bucket ahead. */
+/* Can a listing start at this low-water mark? It may be one bucket too high, as written by a clock
+ * that is slightly ahead, and must not be more than ADDRESSED_MAX buckets back. */
 static bool is_usable(uint32_t mark, const struct bucket_range *range)
 {
 	return mark && mark <= range->open_from + 1 && (uint64_t)mark + ADDRESSED_MAX >= range->end;

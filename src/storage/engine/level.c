@@ -20,7 +20,8 @@ const char *level_name(enum level level)
 	return names[level];
 }
 
-/* Dovecot writes local-quorum, and Cassandra LOCAL_QUORUM. */
+/* Ignores case and accepts "-" for "_", because Dovecot writes local-quorum, and Cassandra
+ * LOCAL_QUORUM. */
 static bool is_spelling_of(struct slice text, const char *name)
 {
 	if (text.len != strlen(name))

@@ -36,7 +36,8 @@ struct error *rows_put(struct engine *engine, struct op *op, const struct table 
 	return engine_write(engine, op, &put, 1, DURABLE);
 }
 
-/* Cassandra's quorum read already copies what it returns to a quorum. */
+/* Only PostgreSQL needs a serial read. Cassandra's quorum read already copies what it returns to a
+ * quorum. */
 enum read_level rows_confirming_level(const struct engine *engine)
 {
 	return engine->is_shared && engine->is_atomic ? READ_SERIAL : READ_NORMAL;

@@ -230,7 +230,8 @@ struct error *sites_give_order(struct op *op, struct engine *engine, enum site_o
 	return store_order(op, engine, &order);
 }
 
-/* The stamp is taken first, so that an order that arrives meanwhile is not overridden. */
+/* Records that the data centre has returned, if it is still in the state `from`. The stamp is taken
+ * before that check, so that an order that arrives meanwhile is not overridden. */
 static struct error *note_return(
 	struct op *op, struct engine *engine, unsigned number, enum site_state from)
 {
@@ -311,7 +312,8 @@ bool sites_probe(struct op *op, struct engine *engine, unsigned number)
 		return false;
 	if (!read_orders(op, engine, number, &count))
 		return true;
-	/* With its deadline passed, the operation has learnt nothing about the data centre. */
+	/* If the operation's own deadline has passed, the failure says nothing about the data
+	 * centre. */
 	if (!op_time_left_ns(op))
 		return true;
 	AUTO_LOCK(&sites->lock);

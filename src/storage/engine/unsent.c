@@ -16,7 +16,8 @@ struct error *unsent_send(
 	ROUTE_VIA(op, NULL);
 	for (const struct mutation *row = rows; row < rows + count; row++) {
 		struct engine_rows all;
-		/* Cassandra repairs only the columns that are read, and a scan reads them all. */
+		/* A whole partition is read with a scan, because Cassandra's read repair covers
+		 * only the columns that are read. */
 		if (!row->key.len)
 			TRY(engine_scan(engine, op, row->table, row->partition, SLICE_NONE,
 				SLICE_NONE, SIZE_MAX, false, READ_EVERYWHERE, &all));

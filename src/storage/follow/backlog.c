@@ -148,7 +148,8 @@ static struct waiting *put(struct backlog *backlog, struct account_id account,
 	return waiting;
 }
 
-/* A newer notification replaces an older one: whichever node gets it catches up with both. */
+/* Holds the account's newest notification, and acknowledges an older one. That is safe, because any
+ * node that gets the newer one catches up with both changes. */
 static void hold(struct backlog *backlog, struct waiting *waiting, struct held_notification *hint)
 {
 	if (!hint || (!waiting->hint && backlog->held >= backlog->options->held_max))
@@ -221,7 +222,7 @@ static void begin_turn(struct backlog *backlog, struct waiting *waiting)
 		waiting->turn_notification = waiting->hint;
 		waiting->hint = NULL;
 	}
-	/* Another thread takes over the wait for the next account. */
+	/* Wake another thread, to take over the wait for the next account. */
 	if (backlog->due.count)
 		condition_signal(&backlog->wake);
 }

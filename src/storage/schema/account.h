@@ -7,7 +7,7 @@
 /* ---- account: the partition that a commit writes. It holds all data whose changes must be ordered
  * within the account. ---- */
 
-/* 1: every message has a thread id, and is in the date listing. */
+/* The current data_version. At 1, every message has a thread id and is in the date listing. */
 #define ACCOUNT_DATA_VERSION 1
 
 struct account_static {
@@ -111,7 +111,7 @@ extern const struct table account_log_table;
 
 struct once {
 	struct uuid operation_id;
-	uint8_t released; /* the sender got the reply, so identical bytes are a new message */
+	uint8_t released; /* the key was released, as by `import forget`, and no longer counts */
 	uint64_t modseq;
 	struct uuid mailbox_id;
 	uint32_t uid;

@@ -43,7 +43,7 @@ struct mail_event {
 	struct slice reason;
 	/* The spam scanner's results, if the mail was scanned. */
 	struct slice spam_score, spam_reasons;
-	struct slice author_address; /* empty unless From has exactly one */
+	struct slice author_address; /* empty unless the From field has exactly one address */
 	uint8_t author_standing;     /* enum author_trust */
 	struct mail_tenants tenants; /* who may see the event; from feature level 6 */
 };

@@ -22,7 +22,9 @@ struct backup_state {
 	uint64_t archived_packs; /* the last run's packs in an archive storage class */
 	uint64_t damage_us;     /* when a sample check found damage; 0: all packs were read since */
 	uint8_t is_on_own_disk; /* the directory is not on the file system of the data directory */
-	struct slice other_disks; /* varint-counted: the records of other disks at this path */
+	/* The encoded backup_state rows of other disks that have been used at this destination,
+	 * each after its length as a varint. */
+	struct slice other_disks;
 };
 
 extern const struct table backup_state_table;

@@ -6,8 +6,8 @@
 #include "storage/schema/keys.h"
 
 enum calendar_copy_kind {
-	CALENDAR_COPY,      /* by time; it is written after its parts */
-	CALENDAR_COPY_PART, /* by time and offset */
+	CALENDAR_COPY,      /* keyed by time; written after its parts */
+	CALENDAR_COPY_PART, /* keyed by time and offset */
 	CALENDAR_ERASED,    /* the account is erased, so the calendar service must forget it too */
 };
 

@@ -16,7 +16,7 @@ enum recovery_step {
 	RECOVERY_REPORT_HELD = 4,       /* pending until the held mail is released */
 	RECOVERY_HOLD_INHERITED = 8, /* a known copy holds the original's queue before it serves */
 	RECOVERY_RELEASE_INHERITED =
-		16, /* due after the take-over, unless a restore has held it too */
+		16, /* due after a take-over, unless a restore has also held the queue */
 };
 
 struct clone_state {
@@ -41,7 +41,7 @@ struct clone_state {
 	/* When every UIDVALIDITY was last renewed, and the token's count then. Feature level 8. */
 	uint64_t renewed_us, renewed_count;
 
-	/* These are stored under BACKUP_RESTORED, where earlier releases read them. */
+	/* These two are stored in the row BACKUP_RESTORED, where earlier releases read them. */
 	struct slice import_stops_backups, import_stops_removals; /* the reason; empty: no stop */
 };
 

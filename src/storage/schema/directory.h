@@ -94,7 +94,7 @@ struct alias {
 	/* From feature level 3 on. */
 	uint8_t writers; /* enum group_writers */
 	uint8_t forbids_send_as;
-	/* From feature level 9 on: when it took the place of a removed user or alias, or 0. */
+	/* From feature level 9 on: when the alias replaced a removed user or alias, or 0. */
 	uint64_t successor_since_us;
 };
 

@@ -24,9 +24,10 @@ struct dkim_key {
 	struct slice public_key;  /* the bytes of the p= tag */
 	uint64_t created_us;
 	uint64_t changed_us; /* when it entered its state */
-	/* From feature level 9, for a pending key that the server activates by itself. */
+	/* Not 0 for a pending key that the server will activate by itself. From feature level 9
+	 * on. */
 	uint64_t rotates;
-	uint64_t published_us; /* DNS has shown it at every check since then; 0: it has not */
+	uint64_t published_us; /* since when every DNS check has found the key; 0: not published */
 };
 
 extern const struct table dkim_key_table;

@@ -16,5 +16,6 @@ enum feature_level {
 void features_use(uint32_t level);
 uint32_t features_in_use(void);
 
-/* May the process write what this level adds? No reader and no check of access may ask. */
+/* May the process write the data that this level adds? Code that reads data or checks access must
+ * not depend on the answer. */
 bool features_allow(enum feature_level level);

@@ -11,7 +11,7 @@ enum former_rights_kind { FORMER_RIGHTS_GIVEN, FORMER_RIGHTS_EARLIER };
  * and the rights with `is_negative` as the highest bit. */
 struct given_rights {
 	struct uuid owner, mailbox, grantee;
-	struct slice path, name; /* of the folder and the grantee, at that time */
+	struct slice path, name; /* the folder's path and the grantee's name at that time */
 	uint32_t rights;
 	uint8_t is_negative; /* the user has removed these rights from a negative entry */
 	uint64_t at_us;

@@ -6,10 +6,11 @@
 
 enum purged_row_kind { PURGED_ORIGIN, PURGED_PENDING };
 
-/* It keeps a backup from bringing the mail back, so it outlasts the account. Partition: the
- * account; row key: the message's origin (mail/store/messages/origin.h). Its version is the time of
- * the id `message`, so the newest purged copy wins. A restored copy has a second row, whose
- * partition is the origin, because a user who is restored again gets a new account. */
+/* Records a purge, so that a restore from a backup does not bring the message back. The row
+ * outlasts the account. Partition: the account; row key: the message's origin
+ * (mail/store/messages/origin.h). Its version is the time of the id `message`, so the newest purged
+ * copy wins. A restored copy has a second row, whose partition is the origin, because a user who is
+ * restored again gets a new account. */
 struct purged_origin {
 	struct uuid message;
 };

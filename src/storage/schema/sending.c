@@ -31,7 +31,7 @@ const struct table sts_policy_table = {
 	.kind = TABLE_PLAIN,
 	.partition = {{"domain_name", KEY_BYTES}},
 	.rows = {&stored_sts_policy_row},
-	.ttl_s = 366 * 86400, /* the highest max_age */
+	.ttl_s = 366 * 86400, /* covers the highest max_age of an MTA-STS policy */
 };
 
 const struct table sending_limit_table = {

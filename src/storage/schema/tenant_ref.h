@@ -13,8 +13,8 @@ struct tenant_ref {
 	struct slice name; /* to find the tenant's own record; empty for the operator */
 };
 
-/* The tenants of the three addresses that describe a mail's path. Each may be nil, like
- * tenant_ref.id. */
+/* The tenants of a mail's submitting user, its recipient as given, and its final target. Each may
+ * be nil, like tenant_ref.id. */
 struct mail_tenants {
 	struct uuid user, recipient, target;
 };

@@ -27,7 +27,7 @@ struct totp_recovery {
 
 /* From feature level 9: one attempt to use a code. Row key: a random id. */
 struct totp_claim {
-	struct slice hash; /* of a recovery code; otherwise the time step and the code */
+	struct slice hash; /* a recovery code's hash, or else the time step and the code */
 };
 
 extern const struct table totp_table;

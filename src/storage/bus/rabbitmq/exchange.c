@@ -1,4 +1,4 @@
-/* One blocking connection with publisher confirms. */
+/* Publishes over one blocking AMQP connection, with publisher confirms. */
 
 #include "storage/bus/rabbitmq/exchange.h"
 
@@ -32,7 +32,8 @@ bool exchange_parse_url(struct arena *arena, struct slice url, struct exchange_a
 	size_t end = slash ? (size_t)(slash - url.ptr) : 0;
 	if (end <= sizeof("amqp://") || slice_find_char(url, '@') < url.len)
 		return false;
-	/* The library decodes the last part of a URL in place, and calls it the vhost. */
+	/* amqp_parse_url() decodes in place, and knows only one path element, the vhost. So the
+	 * exchange's name is parsed as the vhost of a second URL. */
 	char *first = arena_cstr(arena, slice_range(url, 0, end));
 	char *second = arena_printf(arena, "amqp://x" SLICE_FMT, SLICE_ARG(slice_from(url, end)));
 	if (amqp_parse_url(first, &broker) != AMQP_STATUS_OK ||
@@ -98,7 +99,8 @@ static struct error *connect_to(struct op *op, struct exchange *exchange, const 
 	return rabbitmq_check_reply(op, amqp_get_rpc_reply(connection), "asking for confirmations");
 }
 
-/* Any other response ends the connection, so an acknowledgement is always for this message. */
+/* Waits for the broker's acknowledgement. The connection is closed after any other response, so an
+ * acknowledgement is always for the current message. */
 static struct error *await_confirmation(struct op *op, const struct exchange *exchange)
 {
 	uint64_t ms = exchange->options.timeout_ms;

@@ -8,7 +8,8 @@
 #include "base/clock.h"
 #include "base/random.h"
 
-/* The thread pings itself every second. */
+/* The bus is not live if a ping or a confirmation is this late. The thread pings itself every
+ * second. */
 #define LIVE_NS (3 * NS_PER_S)
 /* The socket is shut down if the thread has not ended after this multiple of closing_ms. */
 #define END_FACTOR 4
@@ -65,8 +66,8 @@ static bool rabbitmq_is_live(struct bus *bus)
 	uint64_t pong_ns = rabbitmq_of(bus)->pong_ns;
 	uint64_t waiting_ns = rabbitmq_of(bus)->waiting_ns;
 	uint64_t now_ns = clock_monotonic_ns();
-	/* The bus thread sets these two times concurrently, so avoid subtracting them from
-	 * now_ns. */
+	/* The bus thread may set these two times to later than now_ns, so they are not subtracted
+	 * from it. */
 	bool answers = pong_ns && now_ns < pong_ns + LIVE_NS;
 	bool confirms = !waiting_ns || now_ns < waiting_ns + LIVE_NS;
 	return answers && confirms;

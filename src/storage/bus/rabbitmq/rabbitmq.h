@@ -20,7 +20,8 @@ struct rabbitmq_options {
 	size_t host_count;
 	const char *user;
 	const char *password;
-	const char *password_file; /* its last secret replaces `password`: base/secret_file.h */
+	/* Its last valid secret replaces `password`; see base/secret_file.h. */
+	const char *password_file;
 	const char *vhost;
 	const char *prefix; /* the prefix of the exchange and queue names */
 	bool tls;

@@ -35,7 +35,8 @@ struct absences absences_observe(
 	struct absences now = {ARENA_ARRAY(arena, struct absence, view->count + 1), 0,
 		before->repair_after_s, view->factor ? view->factor : before->factor};
 	bool is_any_up = false;
-	/* Cassandra moves no rows when the replication factor changes. */
+	/* A changed replication factor calls for a repair, because Cassandra moves no rows for
+	 * it. */
 	if (before->factor && now.factor != before->factor)
 		now.repair_after_s = view->now_s;
 

@@ -205,8 +205,8 @@ static struct error *read_absences(struct health *health)
 	if (!absences_parse(&op->arena, text, &health->absences))
 		return op_fail(op, ERR_CORRUPT, "%s is damaged; remove it", path);
 
-	/* A role that may not read the settings gets the defaults, and check_settings reports it.
-	 */
+	/* If the Cassandra role may not read the settings, the defaults are used, and
+	 * check_settings() reports that. */
 	bool is_any_down = false;
 	for (size_t i = 0; i < health->absences.count; i++)
 		is_any_down |= health->absences.items[i].since_s != 0;
@@ -248,7 +248,8 @@ struct error *cassandra_observe_hosts(struct op *op, struct cql_cluster *cluster
 	if (has_one_copy(&health))
 		return NULL;
 	TRY(read_absences(&health));
-	/* 0.9.0 would take a record with a factor for damaged. */
+	/* The replication factor is recorded only from feature level 9 on, because release 0.9.0
+	 * would take such a record for damaged. */
 	if (features_allow(FEATURE_LEVEL_9))
 		observe_factor(&health);
 

@@ -14,7 +14,8 @@ static enum failure_code code_of(const struct cql_failure *from)
 	case CQL_READ_TIMEOUT:
 		return FAILURE_READ_TIMEOUT;
 	case CQL_READ_FAILURE:
-		/* Neither a retry nor another consistency level helps. */
+		/* Too many tombstones count as a rejection, because neither a retry nor another
+		 * consistency level helps. */
 		return from->has_too_many_tombstones ? FAILURE_REJECTED : FAILURE_READ_FAILURE;
 	case CQL_WRITE_TIMEOUT:
 		return FAILURE_WRITE_TIMEOUT;

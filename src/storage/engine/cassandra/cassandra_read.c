@@ -285,7 +285,8 @@ static struct error *read_page(
 		values[count++] = cql_from_bytes(scan->to);
 	int32_t limit = scan->limit < INT32_MAX ? (int32_t)scan->limit : INT32_MAX;
 	int32_t page_rows = scan->table->large_values ? PAGE_ROWS_LARGE : PAGE_ROWS;
-	/* Cassandra counts delete markers as rows, so only the first page has the wanted size. */
+	/* Cassandra counts delete markers as rows, so the query gets no LIMIT. The caller's limit
+	 * only sets the size of the first page. */
 	if (scan->table->has_many_deletes) {
 		page_rows = paging_state.len ? page_rows : MIN_OF(page_rows, limit);
 		limit = INT32_MAX;

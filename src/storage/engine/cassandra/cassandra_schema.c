@@ -466,8 +466,9 @@ static void check_replication(struct op *op, const char *name, const struct keys
 	}
 }
 
-/* Checks the user's permissions, which reading the schema does not prove. Cassandra checks
- * permissions first, so other failures are ignored here. Guardrails often forbid weaker levels. */
+/* Checks the user's permissions with a SELECT and a DELETE, because reading the schema does not
+ * prove them. Cassandra checks permissions first, so other failures are ignored. The queries use
+ * LOCAL_QUORUM, because guardrails often forbid weaker levels. */
 static struct error *check_rights(struct op *op, const struct schema *schema)
 {
 	static const char *const verbs[] = {"SELECT key", "DELETE"};

@@ -162,7 +162,8 @@ struct error *cassandra_read_settings(
 	cql.reconnect_min_ms = RECONNECT_MIN_MS;
 	cql.reconnect_max_ms = RECONNECT_MAX_MS;
 	cql.heartbeat_ms = (uint32_t)config.heartbeat_ms;
-	/* A closed connection fails its other requests, which are allowed this long. */
+	/* Closing a suspect connection fails its other requests, so wait at least as long as those
+	 * may take. */
 	cql.suspect_ms = MAX_OF(cql.suspect_ms, cql.request_timeout_ms);
 	cql.speculative_delay_ms = (uint32_t)config.speculative_delay_ms;
 	*ret_options = (struct cassandra_options){.cql = cql,

@@ -103,9 +103,10 @@ static void make_plain_statements(struct arena *arena, struct table_statements *
 			"DELETE FROM %s.%s USING TIMESTAMP ? WHERE partition = ? AND key = ?",
 			keyspace, name),
 		true);
-	/* A row with an empty value, which readers skip. It is live, so no read counts it as a
-	 * tombstone, and it can be purged as soon as it expires. Like a tombstone, it wins over a
-	 * row of the same timestamp that does not expire. */
+	/* This statement deletes by writing a marker: a row with an empty value, which readers
+	 * skip. The marker is live, so no read counts it as a tombstone, and it can be purged as
+	 * soon as it expires. Like a tombstone, it wins over a row of the same timestamp that does
+	 * not expire. */
 	if (table->has_many_deletes)
 		out->mark = cql_statement(cluster,
 			arena_printf(arena,

@@ -21,7 +21,8 @@ struct error *postgresql_recovery_step_is_due(
 	return NULL;
 }
 
-/* The check must precede the update, which would hide a restore from it. */
+/* begin_write() checks the state row in the WHERE clause, and so before the update, which would
+ * erase the sign of a restore. */
 struct error *postgresql_end_recovery_step(
 	struct op *op, struct engine *engine, enum postgresql_recovery_step step)
 {
@@ -80,8 +81,8 @@ struct error *postgresql_remove_fence(struct op *op, struct engine *engine)
 	return alter_records(op, pool_of(engine), DROP_FENCE);
 }
 
-/* A transaction pooler passes a notification only if it happens to arrive during a statement. So
- * another connection sends one while the link is idle. */
+/* Tests whether the link receives notifications. A transaction pooler passes one on only if it
+ * happens to arrive during a statement, so another connection sends one while the link is idle. */
 static struct error *test_notifications(
 	struct op *op, struct pool *pool, struct pg_link *link, bool *ret_hears)
 {

@@ -67,7 +67,8 @@ void pool_close(struct pool *pool);
 
 enum pool_effect {
 	POOL_READ,
-	/* The statement can confirm, so it takes the mode parameter, but this call only reads. */
+	/* A read that does not wait for a standby. Its statement is shared with POOL_CONFIRM, so it
+	 * takes the mode parameter. */
 	POOL_READ_UNCONFIRMED,
 	POOL_CONFIRM, /* changes nothing, but waits for a synchronous standby */
 	POOL_WRITE,   /* writes, and waits like POOL_CONFIRM; only this can end in ERR_UNCERTAIN */

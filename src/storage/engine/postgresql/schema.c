@@ -9,8 +9,9 @@
 
 extern const char postgresql_schema[];
 
-/* Accepts a new database with a lower timeline. It has all the commits, so the term stays. A
- * restored row is left alone, because an update would hide the restore. */
+/* Accepts the lower timeline of a database after pg_upgrade. That database has all the commits, so
+ * the term stays. A state row that was restored from a dump is left alone, because an update would
+ * hide the restore. */
 static const char accept_timeline[] = "UPDATE holdfast.state SET timeline = holdfast.timeline() "
 				      "WHERE timeline > holdfast.timeline() AND xmin = written_by";
 

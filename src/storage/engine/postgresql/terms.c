@@ -99,15 +99,17 @@ static struct error *ask_state(struct op *op, struct pool *pool, struct pg_link 
 	*ret_cells = request.row_count ? request.cells : NULL;
 	err = postgresql_explain(op, err, request.sqlstate);
 
-	/* A dump has the functions of the release that it was made with, so the advice is added
-	 * here. */
+	/* The advice is added here and not in schema.sql, because a restored dump has the SQL
+	 * functions of the release that made it. */
 	if (err && strstr(err->message, "once the restore is complete"))
 		return op_fail(op, err->kind, "%s. " ADOPT_OPTIONS, err->message);
 	return err;
 }
 
-/* A running node would have seen a failover first. One transaction begins the term and requests the
- * queue hold, so that neither a crash nor another node can come between them. */
+/* At the node's start, puts the queue on hold if the database has a new timeline and lacks the
+ * node's last transaction. That is taken for a restore, because a running node would have seen a
+ * failover first. One transaction begins the term and requests the hold, so that neither a crash
+ * nor another node can come between them. */
 static struct error *hold_if_recovered(
 	struct op *op, struct pool *pool, struct pg_link *link, uint64_t until_ns)
 {

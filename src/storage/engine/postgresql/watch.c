@@ -58,7 +58,8 @@ static struct error *ask_host(
 	const struct postgresql_options *options = watch->pool->options;
 	const struct pg_host *host = &options->hosts.items[index];
 	struct other_host *other = &watch->hosts[index];
-	/* pg_stat_replication has more, but shows it only to members of pg_monitor. */
+	/* Ask the host itself, because the primary shows the details in pg_stat_replication only to
+	 * members of pg_monitor. */
 	struct pg_request request = {
 		"SELECT pg_is_in_recovery(), (pg_last_wal_replay_lsn() - '0/0')::bigint"};
 	const uint64_t until_ns =
@@ -111,7 +112,8 @@ static struct error *watch_primary(struct op *op, struct watch *watch)
 	TRY(pool_run(op, pool, &request));
 	if (!request.row_count)
 		return op_fail(op, ERR_INTERNAL, "PostgreSQL returned no row");
-	/* A position on the former timeline may lie beyond the end of this one. */
+	/* Forget the awaited WAL positions when the timeline changes, because they may lie beyond
+	 * the end of the new one. */
 	for (size_t i = 0; watch->timeline != pool->timeline && i < PG_HOSTS_MAX; i++)
 		watch->hosts[i].awaited = 0;
 	watch->timeline = pool->timeline;
@@ -119,7 +121,8 @@ static struct error *watch_primary(struct op *op, struct watch *watch)
 	watch->has_standby = pg_read_boolean(request.cells[3]);
 	record(watch, &watch->slots,
 		request.cells[2].ptr ? arena_cstr(&op->arena, request.cells[2]) : NULL);
-	/* The standby is back. Until a new term says so, its promotion would count as a loss. */
+	/* The standby is back, so connect again, which begins a new term. Until then, its promotion
+	 * would count as a loss of commits. */
 	if (pool->alone_term == pool->term && pg_read_boolean(request.cells[1])) {
 		TRY(pool_connect(op, pool, &link));
 		pg_close(link);

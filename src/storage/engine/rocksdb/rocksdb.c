@@ -527,7 +527,8 @@ static struct error *add_mutation(struct rocksdb_engine *rocks, struct op *op,
 		rocks->compactor.deleted_rows++;
 	if (mutation->table->kind == TABLE_PLAIN) {
 		struct slice value = rocksdb_value(&op->arena, mutation);
-		/* A merge costs a lookup now, and more at each read and compaction. */
+		/* Use a put if the row is certain to be newer than the stored one, because a merge
+		 * costs a lookup now, and more at each read and compaction. */
 		if (is_with_cas && row_is_versioned_by_commits(mutation->table, mutation->key))
 			rocksdb_writebatch_put_cf(
 				batch, family, key.ptr, key.len, value.ptr, value.len);
@@ -572,7 +573,7 @@ static struct error *add_mutations(struct rocksdb_engine *rocks, struct op *op,
 	qsort(sorted, count, sizeof(*sorted), compare_keys);
 	for (size_t i = 0; i < count; i++)
 		TRY(add_mutation(rocks, op, batch, sorted[i].mutation, sorted[i].key, is_with_cas));
-	/* One entry stands for a whole CAS partition. */
+	/* In the change log, one entry stands for a whole CAS partition. */
 	change_log_add(op, rocks->changes, batch, mutations,
 		count && mutations->table->kind == TABLE_CAS ? 1 : count);
 	return NULL;
@@ -796,8 +797,8 @@ static rocksdb_options_t *family_options(
 	/* Once a write to its LOG has failed, the library aborts at the next line. So it logs only
 	 * at the start. Its errors reach our log with the next read or write. */
 	rocksdb_options_set_info_log_level(options, LOG_ONLY_HEADER);
-	/* This mode stops silently at the first damage. check_wal lets only a torn tail reach it.
-	 */
+	/* This recovery mode stops silently at the first damage in the WAL. check_wal() has made
+	 * sure that any damage is only a torn tail. */
 	rocksdb_options_set_wal_recovery_mode(options, rocksdb_point_in_time_recovery);
 	rocksdb_options_set_write_buffer_size(options, limits->write_buffer_bytes);
 	rocksdb_options_set_compression(options, rocksdb_lz4_compression);

@@ -7,8 +7,8 @@
 #include "storage/engine/rocksdb/rocksdb_private.h"
 #include "storage/schema/content.h"
 
-/* The log uses the keys of table id 160. That byte alone holds the id and the round, and every
- * longer key is an entry. */
+/* The change log uses the keys of table id 160. The key that is only that byte stores the log's id
+ * and round, and every longer key is an entry. */
 #define HEADER "\xa0"
 #define FIRST_ENTRY "\xa0\x00"
 #define END "\xa1"

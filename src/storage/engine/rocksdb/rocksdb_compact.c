@@ -92,7 +92,8 @@ static struct error *compact_family(struct op *op, const struct rocksdb_compacto
 {
 	TRY(require_space(
 		op, compactor, table_bytes(compactor, family) + blob_bytes + SLACK_BYTES));
-	/* The C API returns no status for a compaction. */
+	/* The C API returns no status for a compaction, so compare the count of background errors
+	 * before and after it. */
 	uint64_t errors = property(compactor, compactor->rows, "rocksdb.background-errors");
 	rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
 	rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE_OPTIMIZED);

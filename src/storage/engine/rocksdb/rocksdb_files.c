@@ -28,7 +28,7 @@ static struct error *add_file(struct op *op, const char *directory, const char *
 		return NULL;
 	file.name = arena_printf(&op->arena, "%s", name);
 	file.path = arena_printf(&op->arena, "%s/%s", directory, name);
-	/* An open store deletes files at any time. */
+	/* A missing file is skipped, because an open store deletes files at any time. */
 	if (stat(file.path, &status) < 0)
 		return errno == ENOENT
 			       ? NULL
