@@ -1,6 +1,7 @@
-/* Distinguishes an outage of the source from the refusal of one user, mailbox or message. Services
- * describe an outage in arbitrary words, so the only reliable sign is that commands which worked
- * before fail too. */
+/* Distinguishes an outage of an import's source server from its refusal of one user, mailbox or
+ * message. Servers describe an outage in arbitrary words, so the only reliable sign is that
+ * commands which worked before fail too. After a refusal, this file sends such commands as
+ * probes. */
 
 #include "jobs/migrate/imap/import_private.h"
 
@@ -18,7 +19,8 @@ static struct error *note_result(struct probing *probing, struct error *err)
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-/* A range that ends in "*" includes the last message, whatever its UID is. */
+/* Fetches one byte of a message. With `or_last`, the range ends in "*", so it includes the
+ * mailbox's last message whatever its UID is. */
 static struct error *probe_message(
 	struct op *op, struct probing *probing, uint32_t uid, bool or_last)
 {
@@ -74,7 +76,8 @@ struct error *source_rule_out_outage(
 	if (thing == REFUSED_COMMAND || !*source->has_served || source->gives_up)
 		return NULL;
 
-	/* A service can also list its folders while its mail store is down. */
+	/* A server may still list its folders while its mail store is down, so probe other messages
+	 * or mailboxes too. */
 	probing.is_served = false;
 	source->is_probing = true;
 	struct error *err = thing == REFUSED_MESSAGE ? probe_messages(op, &probing)
@@ -109,12 +112,14 @@ struct error *import_judge_login(struct op *op, struct importing *importing, str
 						 : OTHERS_UNKNOWN;
 	bool is_outage = others == OTHERS_REFUSED;
 	if (others == OTHERS_ADMITTED) {
-		/* Try this user's login again, because the outage may have ended meanwhile. */
+		/* Other users can log in, so try this user again. If that works now, the refusal
+		 * was part of an outage that has ended. */
 		is_outage = !source_open(op, source);
 		source_close(source);
 	} else if (others == OTHERS_UNKNOWN) {
-		/* Repeating a password that has been changed could get the account locked (RFC
-		 * 5530). */
+		/* Nothing is known about other users. A login that has worked before suggests an
+		 * outage, unless the server reports a wrong password (RFC 5530). Retrying with a
+		 * changed password could get the account locked. */
 		is_outage =
 			source->has_logged_in && !strstr(err->message, "[AUTHENTICATIONFAILED]");
 	}
