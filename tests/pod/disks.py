@@ -49,17 +49,19 @@ def build_guest(system, result):
     checked(["mkfs.ext4", "-q", "-d", system.root, result / "root", "16G"])
 
 
-def build_archive(fresh, result):
-    image, described = build_image(fresh, result.parent)
-    version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
-    name = f"registry.example.org/holdfast:{version}"
-    save_image(image.root, container_config(described), name, result / "image.tar")
-
-
 def guest_system():
     """A folder with vmlinuz, initrd.img and the disk `root`, whose /init runs `boot` from a second disk."""
     return kept("guest", hashlib.sha256(pathlib.Path(__file__).read_bytes()).hexdigest(), build_guest)
 
 
-def holdfast_image():
-    return kept("image", checked(["git", "-C", ROOT, "rev-parse", "HEAD"]), build_archive) / "image.tar"
+def holdfast_image(kind, revision):
+    """An archive of the image, which is tagged with the version of that revision's chart."""
+    commit = checked(["git", "-C", ROOT, "rev-parse", revision]).strip()
+    chart = yaml.safe_load(checked(["git", "-C", ROOT, "show", f"{commit}:deploy/helm/holdfast/Chart.yaml"]))
+
+    def build(fresh, result):
+        image, described = build_image(fresh, result.parent, commit)
+        name = f"registry.example.org/holdfast:{chart['appVersion']}"
+        save_image(image.root, container_config(described), name, result / f"{kind}.tar")
+
+    return kept(kind, commit, build) / f"{kind}.tar"

@@ -81,15 +81,15 @@ def volume(number):
 
 
 @contextlib.contextmanager
-def cluster(folder, system, image):
-    """Yields the control plane when its node is ready and has the image. Call it within network()."""
+def cluster(folder, system, images):
+    """Yields the control plane when its node is ready and has the images. Call it within network()."""
     kubernetes, disk, log = Kubernetes(folder, OUTSIDE), folder / "disk", folder / "guest.log"
     with contextlib.ExitStack() as stack:
         stack.callback(kubernetes.stop)
         kubernetes.start()
         kubernetes.spawn("kube-scheduler", "--kubeconfig=config", "--leader-elect=false", "--secure-port=0")
 
-        write_disk(disk, TOOLS / "kubelet", TOOLS / "kube-proxy", folder / "config", image)
+        write_disk(disk, TOOLS / "kubelet", TOOLS / "kube-proxy", folder / "config", *images)
         stack.callback(disk.unlink)
         guest = stack.enter_context(running(qemu(system, disk), log))
         for number in range(4):

@@ -26,29 +26,38 @@ TIMEOUT = 120
 WAIT = "--wait --timeout=20m"
 
 
-def guide_commands():
-    """With the two changes that the guide names for PostgreSQL."""
+def guide_commands(is_postgresql):
+    """The guide names two changes for PostgreSQL."""
     section = (ROOT / "docs/guides/deployment.md").read_text().partition("\n## Kubernetes\n")[2]
-    block = re.search(r"(^    .*\n)+", section, re.MULTILINE)[0].replace("holdfast-front-0", "holdfast-both-0")
-    block = re.sub("--from-file .*", "--from-file postgresql.password --from-file backup.secret", block)
+    block = re.search(r"(^    .*\n)+", section, re.MULTILINE)[0]
+    if is_postgresql:
+        block = block.replace("holdfast-front-0", "holdfast-both-0")
+        block = re.sub("--from-file .*", "--from-file postgresql.password --from-file backup.secret", block)
     return [shlex.split(line) for line in block.replace("--wait", WAIT).splitlines()]
 
 
-def values():
+def values(example):
     """The example, with this network's ports and trust anchors, and settings that use every kind of child process."""
-    made = yaml.safe_load((CHART.parent / "postgresql-values.yaml").read_text())
+    made = yaml.safe_load(example.read_text())
     # The guest has one CPU.
-    for role in made["roles"].values():
-        role["resources"] = {"requests": {"cpu": "200m", "memory": "512Mi"}}
+    for role in ("front", "worker", "both"):
+        made.setdefault("roles", {}).setdefault(role, {})["resources"] = {"requests": {"cpu": "200m"}}
     made["extraVolumes"] = [{"name": "trust", "configMap": {"name": "trust"}}]
     made["extraVolumeMounts"] = [{"name": "trust", "mountPath": "/trust"}]
     hooks = "dates https://hooks.example.net/ /etc/holdfast/hook.key calendar\n"
     made["secrets"] = {"hooks": hooks, "hook.key": "the key that signs each webhook request\n"}
 
     config, trusted = made["config"], {"ca_file": "/trust/ca.pem"}
-    config["postgresql"]["connection"] = config["postgresql"]["connection"].replace(".svc/", f".svc:{PORT}/")
-    # Under emulation, many TLS and SCRAM handshakes at once would all time out.
-    config["postgresql"] |= {"connections": 4, "connect_timeout": "1 min", "request_timeout": "1 min"}
+    # Under emulation, many handshakes at once would all time out.
+    patient = {"connect_timeout": "1 min", "request_timeout": "1 min"}
+    if "postgresql" in config:
+        connection = config["postgresql"]["connection"].replace(".svc/", f".svc:{PORT}/")
+        config["postgresql"] |= patient | {"connection": connection, "connections": 4}
+    else:
+        # Each store has one instance, and one gateway with one user has both buckets.
+        config["cassandra"] |= patient | {"replication": "dc1=1"}
+        config["opensearch"]["replicas"] = 0
+        config["s3"] |= trusted | {"endpoint": f"https://s3.example.net:{S3_PORT}", "access_key": "backup"}
     config["backup"]["s3_endpoint"] += f":{S3_PORT}"
     config["backup"]["s3_ca_file"] = trusted["ca_file"]
     config["dns"] = {"trust_anchor": "/trust/root.ds"}
@@ -71,18 +80,20 @@ class Release:
         self.tls = VerifiedName(ssl.PROTOCOL_TLS_CLIENT)
         self.tls.load_verify_locations(outside.tls / "ca.pem")
 
-    def install(self):
+    def install(self, deploy, example):
+        """`deploy` is that folder of a source tree, and `example` a file of values in it."""
         self.kubectl("create", "namespace", "mail")
         self.kubectl("label", "namespace", "mail", "pod-security.kubernetes.io/enforce=restricted")
         anchors = [f"--from-file={self.outside.tls}/ca.pem", f"--from-file=root.ds={self.outside.names.trust_anchor}"]
         self.kubectl("create", "configmap", "trust", *anchors)
         issue(self.outside.tls, self.folder, "DNS:mail.example.org")
-        (self.folder / "mail.yaml").write_text(json.dumps(values()))
-        (self.folder / "deploy").symlink_to(ROOT / "deploy")
+        chosen = values(deploy / "helm" / example)
+        (self.folder / "mail.yaml").write_text(json.dumps(chosen))
+        (self.folder / "deploy").symlink_to(deploy)
 
         with concurrent.futures.ThreadPoolExecutor() as pool:
             assigned = pool.submit(self.assign_address)
-            for command in guide_commands():
+            for command in guide_commands("postgresql" in chosen["config"]):
                 checked(command, cwd=self.folder, env=self.kubernetes.environment, input=PASSWORD + "\n")
             assigned.result()
 
@@ -92,9 +103,12 @@ class Release:
         status = json.dumps({"status": {"loadBalancer": {"ingress": [{"ip": BALANCER}]}}})
         self.kubectl("patch", "service/holdfast", "--subresource=status", "--patch", status)
 
-    def upgrade(self, settings):
-        options = ["--values", self.folder / "mail.yaml", "--set", settings, *WAIT.split()]
+    def upgrade(self, *options, waits=True):
+        options = ["--values", self.folder / "mail.yaml", *options, *(WAIT.split() if waits else [])]
         self.kubernetes.run("helm", "upgrade", "holdfast", CHART, *options)
+
+    def roll_back(self, revision, waits=True):
+        self.kubernetes.run("helm", "rollback", "holdfast", str(revision), *(WAIT.split() if waits else []))
 
     def kubectl(self, *arguments, given=""):
         return self.kubernetes.run("kubectl", *arguments, given=given)
@@ -108,7 +122,8 @@ class Release:
         return {pod["metadata"]["name"]: pod for pod in found if "job-name" not in pod["metadata"]["labels"]}
 
     def addresses(self):
-        return [pod["status"]["podIP"] for pod in self.pods().values()]
+        """Those of the pods that serve mail."""
+        return [pod["status"]["podIP"] for name, pod in self.pods().items() if "worker" not in name]
 
     def containers(self):
         """An id changes with each restart."""
@@ -122,7 +137,7 @@ class Release:
             commands = (("kubectl", "exec", pod, "--", "holdfastctl", "health") for pod in self.pods())
             return [self.kubernetes.call(*command).stdout for command in commands]
 
-        until(lambda: [text.split()[:2] for text in reports()] == [["status", "well"]] * 2, 90, 5, reports)
+        until(lambda: {tuple(text.split()[:2]) for text in reports()} == {("status", "well")}, 90, 5, reports)
 
     def state(self):
         text = self.kubectl("get", "pods,events")

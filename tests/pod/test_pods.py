@@ -1,22 +1,21 @@
 """The chart's pods on a real kubelet, over PostgreSQL with a synchronous standby."""
 
-import concurrent.futures
 import contextlib
-import email
 import http.client
 import json
 import re
 import socket
 import ssl
-import threading
-import uuid
 
 import pytest
 
+from pod.cluster import HEAD, empty_cluster
 from pod.node import BALANCER
-from pod.outside import issue
+from pod.outside import issue, start_postgresql
 from pod.release import TIMEOUT, USER
+from pod.traffic import ANN, flowing_mail, sent_subjects, subjects
 from support.debian import checked
+from support.on_demand import ROOT
 from support.patience import until
 from support.reports import attached, report
 from support.sending import message
@@ -24,16 +23,16 @@ from support.sending import message
 # The first test also waits for the image's build.
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
 
-ANN, POD = "ann@example.net", "holdfast-both-0"
+POD = "holdfast-both-0"
 EVENT = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VEVENT\r\nUID:one\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n"
 
 
-def subjects(mails):
-    return [email.message_from_bytes(mail)["Subject"] for mail in mails]
-
-
-def sent_subjects(release):
-    return subjects(content for _, content in release.outside.mx.mails)
+@pytest.fixture(scope="module")
+def release(tmp_path_factory):
+    """One installation serves all the tests, because the guest takes minutes to start."""
+    with empty_cluster(tmp_path_factory.mktemp("pod"), start_postgresql, HEAD) as made:
+        made.install(ROOT / "deploy", "postgresql-values.yaml")
+        yield made
 
 
 def received(release, subject):
@@ -58,47 +57,6 @@ def endpoints(release, service):
     label = f"--selector=kubernetes.io/service-name={service}"
     slices = json.loads(release.kubectl("get", "endpointslices", label, "--output=json"))["items"]
     return {one["addresses"][0] for item in slices for one in item["endpoints"] or [] if one["conditions"]["ready"]}
-
-
-@contextlib.contextmanager
-def flowing_mail(release):
-    """Receives and sends mail through the Service during the block. Yields the list of attempts that failed.
-
-    Afterwards, each acknowledged mail must be in the inbox once on each pod, or at the remote server."""
-    incoming, outgoing, failures, stop = [], [], [], threading.Event()
-
-    def repeat(send, acknowledged, pause):
-        while not stop.wait(pause):
-            subject = uuid.uuid4().hex
-            try:
-                send(subject)
-                acknowledged.append(subject)
-            except OSError as error:  # includes SMTP's errors
-                failures.append(error)
-
-    def wait_for_more():
-        before = len(incoming), len(outgoing)
-        until(lambda: len(incoming) > before[0] + 2 and len(outgoing) > before[1] + 2, shows=lambda: failures)
-
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        clients = [
-            pool.submit(repeat, lambda subject: release.deliver(message(subject, ANN)), incoming, 0.5),
-            pool.submit(repeat, lambda subject: release.submit("bob@example.com", message(subject, USER)), outgoing, 2),
-        ]
-        try:
-            wait_for_more()
-            yield failures
-            wait_for_more()
-        finally:
-            stop.set()
-    for client in clients:
-        client.result()
-
-    print(f"Acknowledged: {len(incoming)} incoming, {len(outgoing)} outgoing. Failed: {failures}")
-    for address in release.addresses():
-        stored = subjects(release.inbox(address, 2993))
-        assert [subject for subject in incoming if stored.count(subject) != 1] == []
-    until(lambda: set(outgoing) <= set(sent_subjects(release)), 300, 1, release.state)
 
 
 def test_the_schema_job_completes_the_backup_runs_and_health_is_well(release):
@@ -212,7 +170,7 @@ def test_no_mail_is_refused_or_lost_while_a_pod_is_deleted(release):
 def test_no_mail_is_refused_or_lost_during_an_upgrade(release):
     containers = release.containers()
     with flowing_mail(release) as failures:
-        release.upgrade(f"config.server.operator={USER}")
+        release.upgrade("--set", f"config.server.operator={USER}")
 
     assert failures == []
     assert not release.containers() & containers

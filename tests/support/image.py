@@ -1,4 +1,4 @@
-"""Builds the image of the last commit without a container engine: the Containerfile's commands run in Debian roots."""
+"""Builds the image of a commit without a container engine: the Containerfile's commands run in Debian roots."""
 
 import hashlib
 import json
@@ -9,10 +9,11 @@ from support.debian import ENVIRONMENT, checked
 from support.packages import CACHED, ROOT, builder_from
 
 
-def build_image(fresh, folder):
+def build_image(fresh, folder, commit="HEAD"):
     """Returns the last stage, and the instructions that describe its container."""
     context, stages, described, here = folder / "context", [], {}, "/"
     checked(["git", "clone", "--quiet", ROOT.as_uri(), context])
+    checked(["git", "-C", context, "checkout", "--quiet", commit])
     shutil.rmtree(context / ".git")
     for line in (
         (context / "deploy/Containerfile").read_text().replace("\\\n", "").splitlines()
