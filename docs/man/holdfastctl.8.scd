@@ -88,7 +88,7 @@ or with *--json*, it prints all fields of the task instead.
 	Sets that limit. 0 uses outbound.daily\_recipients.
 
 *domain quota* DOMAIN BYTES MESSAGES
-	Sets the default quota of each user in a domain. BYTES may have a unit. 0 means unlimited.
+	Sets the default quota of each user in a domain. BYTES may have a unit. 0 uses the default of the server.
 
 *domain reports* DOMAIN [DAYS]
 	Sums up the DMARC and TLS reports of the last 30 days: who sends in the name of the domain, what fails, and who has reported it.
