@@ -25,6 +25,10 @@ sources += files(
   'unused_store.c',
 )
 
+unit_tests += {
+  'backup_tables': files('tables_test.c'),
+}
+
 fuzz_targets += {
   'backup_record': files('record_fuzz.c'),
 }
