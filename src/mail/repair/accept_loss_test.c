@@ -118,6 +118,22 @@ static void a_gap_in_the_log_loses_no_message_that_is_stored(void **state)
 	assert_int_equal(mail_world_status(&sites->nodes[1], "INBOX").messages, 28);
 }
 
+static void every_page_of_messages_without_a_folder_is_recovered(void **state)
+{
+	enum { LOST = 258 }; /* A page has 256 messages. */
+	struct mail_world *w = ((struct two_sites *)*state)->nodes;
+	struct loss_report report;
+	deliver(w, 1);
+	apply(w);
+	deliver(w, LOST + 10);
+	lose_last_trimmed_rows(w, LOST);
+
+	assert_null(accept_loss(w, &report));
+	assert_int_equal(report.recovered, LOST);
+	assert_int_equal(mail_world_status(w, "Recovered").messages, LOST);
+	assert_int_equal(mail_world_status(w, "INBOX").messages, 11);
+}
+
 static void put_head_back(
 	struct mail_world *w, struct slice partition, const struct engine_rows *old)
 {
@@ -374,6 +390,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		TEST(a_gap_in_the_log_loses_no_message_that_is_stored),
+		TEST(every_page_of_messages_without_a_folder_is_recovered),
 		TEST(rows_that_are_newer_than_the_head_are_kept),
 		TEST(rows_under_skipped_uids_are_kept),
 		TEST(an_account_that_went_back_waits_for_the_replicas_repair),
