@@ -245,6 +245,37 @@ static void a_delete_of_several_batches_takes_exactly_its_messages(void **state)
 	assert_string_equal(contents(world, &world->two), "kept");
 }
 
+/* A delivery records the week. The listed messages are rows without content, and each has its
+ * position as its size. */
+static void a_week_of_several_pages_lists_each_message_once(void **state)
+{
+	enum { COUNT = 5002 }; /* A page has 5,000 rows. */
+	struct world *world = *state;
+	struct mail_world *w = &world->one.w;
+	struct arena *arena = &w->op.arena;
+	advance(0);
+	const struct maildrop_item first = deliver(world, &world->one, "a", 0);
+	const struct slice week = key_maildrop_messages(arena, world->account, week_of(first.id));
+	delete_item(world, &world->one, first);
+
+	struct mutations rows = {.arena = arena};
+	for (size_t i = 0; i < COUNT; i++) {
+		struct uuid id = first.id.uuid;
+		id.bytes[13] ^= 1; /* No id may be that of the deleted message. */
+		id.bytes[14] = (uint8_t)(i >> 8);
+		id.bytes[15] = (uint8_t)i;
+		mutations_put(&rows, &maildrop_message_table, week, key_id_row(arena, 0, id),
+			row_encode_in(arena, &maildrop_message_row, &(struct maildrop_message){i}),
+			1);
+	}
+	assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));
+
+	const struct maildrop_listing listing = list(world, &world->one);
+	assert_int_equal(listing.count, COUNT);
+	for (size_t i = 0; i < COUNT; i++)
+		assert_int_equal(listing.items[i].size, i);
+}
+
 static void content_goes_a_grace_period_after_the_delete_is_everywhere(void **state)
 {
 	struct world *world = *state;
@@ -432,6 +463,7 @@ int main(void)
 		TEST(the_quota_counts_what_the_data_centre_can_see),
 		TEST(a_delete_wins_although_its_clock_is_behind),
 		TEST(a_delete_of_several_batches_takes_exactly_its_messages),
+		TEST(a_week_of_several_pages_lists_each_message_once),
 		TEST(content_goes_a_grace_period_after_the_delete_is_everywhere),
 		cmocka_unit_test_setup_teardown(
 			content_held_only_in_the_other_data_centre_is_no_orphan,
