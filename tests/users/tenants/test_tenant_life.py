@@ -149,6 +149,20 @@ def test_a_suspended_tenant_receives_but_its_mail_is_held(provider, shop, firm):
     until(lambda: [row["recipient"] for row in shop.queued()] == [kept])
 
 
+def test_a_suspension_ends_the_sessions_of_every_page_of_users(tmp_path):
+    """A page has 1,000 users, so the first session is on the first page and the others are on the second."""
+    users = [f"u{number:04}@shop.example" for number in range(1002)]
+    with with_users(tmp_path / "server", {"search.index": "none", "tasks.rate": 0}) as server:
+        server.ctl("tenant", "add", "shop", "shop.example")
+        server.ctl("user", "import", "-", text="".join(f"{user}:{{PLAIN}}secret\n" for user in users))
+        sessions = [server.imap(user, "secret") for user in users[999:]]
+
+        server.ctl("tenant", "suspend", "shop")
+        for session in sessions:
+            with pytest.raises((imaplib.IMAP4.abort, OSError)):
+                session.noop()
+
+
 def test_a_domain_cannot_leave_a_suspension(provider, shop):
     provider.ctl("tenant", "add", shop.name, spare := f"spare.{shop.domain}")
     provider.ctl("tenant", "suspend", shop.name)
