@@ -16,5 +16,6 @@ sources += files(
 
 unit_tests += {
   'lifecycle_domain': files('domain_test.c'),
+  'lifecycle_queued': files('queued_test.c'),
   'lifecycle_tenant': files('tenant_test.c'),
 }
