@@ -37,6 +37,7 @@ sources += files(
 
 unit_tests += {
   'move_content': files('move_content_test.c'),
+  'recall_kinds': files('recall_kinds_test.c'),
   'scrub': files('scrub_test.c'),
   'task': files('task_test.c'),
 }

@@ -302,6 +302,12 @@ def test_a_recall_and_its_reversal_reach_every_page(provider, shop):
     provider.deliver(message("Lunch", "ann@example.net"), to=shop.boss)
 
     found = search(provider, shop.domain, "from:bank@example.net")
+    assert found["hits"] == len(found["messages"]) == copies
+    path = f"/v1/mail-searches/{found['search']}/hits?limit=200"
+    first = control.get(provider.data, path)
+    second = control.get(provider.data, f"{path}&after={first['next']}")
+    assert first["hits"] + second["hits"] == found["messages"] and not second["next"]
+
     run(provider, "recall", found)
     assert filled(provider, shop.boss) == {"INBOX": 1}
     run(provider, "put-back", found)
