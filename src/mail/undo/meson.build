@@ -8,3 +8,7 @@ sources += files(
   'rights.c',
   'undo.c',
 )
+
+unit_tests += {
+  'undo': files('undo_test.c'),
+}
