@@ -116,6 +116,36 @@ static void revocations_in_a_cut_converge_and_end_sessions(void **state)
 		    uuid_equal(ended[1].account, w->ann.uuid));
 }
 
+static void every_page_of_revocations_is_sent_once(void **state)
+{
+	struct uuid owners[202]; /* A round sends at most 200 entries. */
+	struct world *w = *state;
+	struct engine *engine = w->sites.nodes[A].engine;
+	struct ended_account *ended;
+	struct hash_map cursors = {0};
+	size_t count;
+	features_use(FEATURE_LEVEL_9);
+	two_sites_cut(&w->sites, true);
+	for (size_t i = 0; i < ARRAY_SIZE(owners); i++) {
+		struct mutations rows = {.arena = &w->op.arena};
+		owners[i] = uuid_v7();
+		mutations_delete(&rows, &delegation_table, uuid_as_slice(&owners[i]),
+			key_id_row(&w->op.arena, 0, w->bob.uuid), 1);
+		assert_null(engine_write(engine, &w->op, rows.items, rows.count, DURABLE));
+	}
+	two_sites_cut(&w->sites, false);
+
+	/* A round also ends after a second, so a slow machine needs more than two. */
+	for (size_t rounds = 1; catch_up(w, A); rounds++)
+		assert_true(rounds <= ARRAY_SIZE(owners));
+	assert_null(node_take_ended(&w->op, w->sites.nodes[B].engine, &cursors, &ended, &count));
+	hash_map_done(&cursors);
+	features_use(FEATURE_LEVEL_OLDEST);
+	assert_int_equal(count, ARRAY_SIZE(owners));
+	for (size_t i = 0; i < count; i++)
+		assert_true(uuid_equal(ended[i].account, owners[i]));
+}
+
 /* dc1 and the third replica of dc2 are a majority. */
 static void isolate_two_replicas(struct world *w)
 {
@@ -245,6 +275,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		TEST(revocations_in_a_cut_converge_and_end_sessions),
+		TEST(every_page_of_revocations_is_sent_once),
 		TEST(the_changes_of_a_majority_converge),
 		TEST(a_new_user_is_never_refused_for_good),
 		TEST(a_survivor_changes_passwords_and_disables_users),
