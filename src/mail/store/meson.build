@@ -78,6 +78,7 @@ unit_tests += {
   'collection': files('documents/collection_test.c'),
   'equal_bodies': files('content/equal_bodies_test.c'),
   'journal': files('documents/journal_test.c'),
+  'known_damage': files('account/known_damage_test.c'),
   'mailbox': files('mailbox_test.c'),
   'mailbox_acl': files('folders/acl_test.c'),
   'mailbox_background': files('background_test.c'),
