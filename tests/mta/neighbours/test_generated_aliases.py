@@ -65,6 +65,14 @@ def test_two_aliases_can_swap_their_direction(club):
     assert changes(club, "b: a\na: clerk\n") == [("change", "a"), ("change", "b")]
 
 
+def test_every_page_of_stored_aliases_is_compared(club):
+    """A page has 500 aliases, so a499 ends the first and a500 begins the second."""
+    lines = [f"a{number:03}: boss\n" for number in range(503)]
+    sync(club, "".join(lines))
+    second = "".join([*lines[:499], "a501: clerk\n", lines[502]])
+    assert changes(club, second) == [("change", "a501"), ("remove", "a499"), ("remove", "a500")]
+
+
 def test_a_damaged_file_changes_nothing(club):
     sync(club, "a: boss\nb: clerk\n")
     before = aliases(club)
