@@ -576,6 +576,16 @@ struct error *queue_change(struct op *op, struct queue *queue, enum queue_action
 	return page->next.len ? NULL : wake_owners(op, queue, action, filter);
 }
 
+static struct error *order_every_page(struct walk *walk)
+{
+	struct queue_page page = {.limit = 10000};
+	do {
+		page.after = page.next;
+		TRY(order_page(walk, &page));
+	} while (page.next.len);
+	return NULL;
+}
+
 struct error *queue_hold_for_login(struct op *op, struct queue *queue, struct account_id account,
 	struct uuid acting_tenant, bool holds, uint64_t *ret_recipients)
 {
@@ -586,11 +596,7 @@ struct error *queue_hold_for_login(struct op *op, struct queue *queue, struct ac
 		.filter = &filter,
 		.action = holds ? QUEUE_HOLD : QUEUE_RELEASE,
 		.is_for_login = true};
-	struct queue_page page = {.limit = 10000};
-	do {
-		page.after = page.next;
-		TRY(order_page(&walk, &page));
-	} while (page.next.len);
+	TRY(order_every_page(&walk));
 	*ret_recipients = walk.recipients;
 	return walk.recipients ? wake_owners(op, queue, walk.action, &filter) : NULL;
 }
@@ -617,11 +623,7 @@ static struct error *order_restored(
 		.filter = &everything,
 		.action = action,
 		.is_restore = true};
-	struct queue_page page = {.limit = 10000};
-	do {
-		page.after = page.next;
-		TRY(order_page(&walk, &page));
-	} while (page.next.len);
+	TRY(order_every_page(&walk));
 	*ret_recipients = walk.recipients;
 	return NULL;
 }
