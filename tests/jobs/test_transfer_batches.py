@@ -95,8 +95,9 @@ def test_a_signal_waits_until_the_manifest_has_the_batch(tmp_path):
     assert len(manifest.read_text().splitlines()) == 50
 
 
-def test_flags_that_change_at_the_source_after_a_kill_are_applied(site, tmp_path):
-    source, manifest = tmp_path / "source/cur", tmp_path / "manifest"
+@pytest.mark.parametrize("name", ["source", "caf\udce9"], ids=["UTF-8", "Latin-1"])
+def test_flags_that_change_at_the_source_after_a_kill_are_applied(site, tmp_path, name):
+    source, manifest = tmp_path / name / "cur", tmp_path / "manifest"
     source.mkdir(parents=True)
     files = [source / f"{1700000000 + number}.file{number}:2,S" for number in range(40)]
     for path, mail in zip(files, MAILS, strict=False):
@@ -114,6 +115,9 @@ def test_flags_that_change_at_the_source_after_a_kill_are_applied(site, tmp_path
         client.select("INBOX")
         client.store("35", "+FLAGS", r"(\Answered)")
         client.store("36", "-FLAGS", r"(\Seen)")
+    # A second kill, at the command's first write, must not make it forget what the first run has sent.
+    command[1] = "--fsize=1000"
+    assert subprocess.run(command, capture_output=True, timeout=120, check=False).returncode == -signal.SIGXFSZ
     done = site.ctl_json(*arguments)
 
     stored = control.get(site.data, f"/v1/users/{ALICE}/messages?mailbox=INBOX")["messages"]
@@ -121,6 +125,26 @@ def test_flags_that_change_at_the_source_after_a_kill_are_applied(site, tmp_path
     assert changed == {uid: {r"\Flagged"} for uid in range(31, 35)} | {35: {r"\Flagged", r"\Answered"}, 36: set()}
     assert (done["added"], done["there_already"], done["updated"]) == (0, 35, 5)
     assert list(tmp_path.glob("manifest*")) == [manifest]
+
+
+def test_keywords_that_were_left_out_before_a_kill_are_still_reported(site, tmp_path):
+    source, manifest = tmp_path / "mbox", site.folder / "source.json"
+    source.write_text("From ann Mon Jan  1 00:00:00 2024\nX-Keywords: excess\nSubject: One more\n\nText\n")
+    arguments = "import", "mbox", source, ALICE, "--manifest", manifest
+
+    assert import_mails(site, MAILS[:20]).returncode == 0
+    with site.imap() as client:
+        client.select("INBOX")
+        for number in range(256):
+            assert client.store(str(number % 20 + 1), "+FLAGS", f"(k{number})")[0] == "OK"
+
+    # The manifest is already too long for the limit, so the command is killed when it records the stored message.
+    command = ["prlimit", "--fsize=4000", "--core=0", HOLDFASTCTL, "--data", site.data, *arguments]
+    assert subprocess.run(command, capture_output=True, timeout=120, check=False).returncode == -signal.SIGXFSZ
+
+    done = subprocess.run(command[3:], capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode != 0 and "keywords" in done.stdout + done.stderr
+    assert json.loads(manifest.read_text().splitlines()[-1])["flags"] == []
 
 
 def test_a_refused_message_is_named_and_costs_no_other(site):

@@ -120,8 +120,9 @@ static struct response response_of(const json_t *json)
 		.is_repeated = json_is_true(json_object_get(json, "repeated"))};
 }
 
-/* Sends a POST, and releases `body`. Only a response that concerns the whole import, such as 503 or
- * 403, is returned as an error. The caller releases the reply, also after an error. */
+/* Sends a POST, and releases `body`. A failed connection is an error, and so is a response that
+ * concerns the whole import, such as 503 or 403. The caller releases the reply, also after an
+ * error. */
 static struct error *send_post(struct op *op, const struct import *import, const char *resource,
 	json_t *body, struct ctl_reply *ret_reply)
 {
@@ -345,6 +346,7 @@ static struct error *add_alone(struct op *op, struct import *import,
 	/* A refused message is sent again without its keywords, in case it has too many. */
 	if (fault && keywords.len) {
 		entry->flags = flag_list_without(&op->arena, entry->flags, keywords);
+		TRY(import_manifest_add_sent(op, &import->manifest, entry));
 		TRY(post(op, import, "messages", message_body(op, import, message, entry),
 			&response));
 		fault = response.fault

@@ -391,7 +391,8 @@ struct error *import_manifest_set_incomplete(struct op *op, struct import_manife
 			   : file_fail(op, "write", path);
 		free(text);
 	} else if (unlink(path) == 0 || errno == ENOENT) {
-		(void)unlink(sent_path(op, manifest));
+		if (!is_incomplete)
+			(void)unlink(sent_path(op, manifest));
 		err = file_sync_name(op, path);
 	} else {
 		err = file_fail(op, "write", path);

@@ -10,8 +10,9 @@
  *   replaces       folder, source and sha256 of an earlier line for the same message
  *
  * While an import is running, and after one that did not import everything, the file
- * MANIFEST.incomplete holds its origin in a JSON array. For as long, MANIFEST.sent has a line for
- * each message that was sent to the server: a JSON array of a hash of its key, and its flags. */
+ * MANIFEST.incomplete holds its origin in a JSON array. During that time, MANIFEST.sent has a line
+ * for each message that was sent to the server: a JSON array of a hash of its key, and its flags.
+ */
 
 #include <jansson.h>
 #include <stdio.h>
@@ -94,7 +95,7 @@ MUST_CHECK struct error *import_manifest_add(struct op *op, struct import_manife
 MUST_CHECK struct error *import_manifest_add_sent(
 	struct op *op, struct import_manifest *manifest, const struct manifest_entry *entry);
 
-/* Returns NULL if no unfinished import has sent the message before the manifest was opened. */
+/* Returns the flags with which earlier, unfinished imports have sent the message, or NULL. */
 const struct sent_flags *import_manifest_find_sent(
 	struct op *op, const struct import_manifest *manifest, struct manifest_key key);
 
