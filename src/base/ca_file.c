@@ -13,7 +13,8 @@
 
 #define FILE_MAX MIB(16)
 
-/* One version of a CA file. It is never freed, because a library may be about to open its copy. */
+/* One version of a CA file. It is never freed, because a library may be about to open the path in
+ * `copy`. */
 struct version {
 	struct version *older;
 	char *path;

@@ -57,8 +57,8 @@ static size_t resolve(
 {
 	struct addrinfo *found;
 	size_t count = 0;
-	/* A failed lookup is not reported here: the library then looks the name up itself, and
-	 * reports the error. */
+	/* A failed lookup is not reported here: the caller's client library then looks the name up
+	 * itself, and reports the error. */
 	if (!*name || *name == '/' || *name == '@' ||
 		getaddrinfo(name, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found))
 		return 0;

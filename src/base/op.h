@@ -15,7 +15,8 @@ struct op;
 struct overlapped_work {
 	void (*run)(struct op *op, void *context);
 	void *context;
-	/* `run` soon sends to the same store, so both requests may share a packet. */
+	/* `run` soon sends a request to the store that the operation waits for, so the two requests
+	 * may share a packet. */
 	bool asks_soon;
 	uint64_t deadline_ns; /* the operation's deadline at op_set_overlapped() */
 };
@@ -59,7 +60,7 @@ struct op {
 	/* The operation does not wait while another home takes an account over. */
 	bool defers_takeover;
 	bool refuses_copies; /* a read fails if the account's home is unreachable */
-	/* The operation may change an account that it has locked for a move. */
+	/* The operation may change an account that it has locked for a move from an old server. */
 	bool is_mover;
 	bool reads_all_replicas; /* a read fails unless every replica answers */
 	bool may_have_written;   /* result: a store has applied a write, or may still apply it */

@@ -69,7 +69,7 @@ static struct error *undo_if_purged(struct op *op, struct engine *engine, struct
 }
 
 /* Writes a blob to the new store. This never fails with ERR_NOT_FOUND or ERR_CORRUPT, which the
- * callers would take for a loss in the fallback. */
+ * callers would take for a loss in the old store. */
 static struct error *store_copy(
 	struct op *op, struct page *page, struct blob_id id, struct slice bytes)
 {

@@ -24,7 +24,7 @@ struct subject {
 	bool is_changed;
 	bool is_affected; /* a thread or folder with a changed message */
 	/* The MODSEQs at which a folder was created and deleted. Each is 0 if that happened before
-	 * the window, or has not happened. */
+	 * the range of MODSEQs that is compared, or has not happened. */
 	uint64_t created, deleted;
 };
 

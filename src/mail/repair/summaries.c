@@ -24,7 +24,8 @@ static bool is_outdated(const struct filling *f, const struct message_summary_co
 	return stored->format < SUMMARY_FORMAT && !f->scope->keeps_old;
 }
 
-/* *ret_name_hash is 0 if the message has no Message-ID, or if it is unknown. */
+/* *ret_name_hash is 0 if the message has no Message-ID, or if neither its summary nor its content
+ * can be read. */
 static struct error *fill(struct op *op, const struct filling *f, const struct message *message,
 	uint64_t *ret_name_hash)
 {

@@ -40,7 +40,7 @@ struct mail_origin {
 	/* If this is empty, the addresses of `host` are used. */
 	struct ip_address address;
 	struct slice host;
-	bool lacks_v4, lacks_v6; /* the origin does not use that address family of `host` */
+	bool lacks_v4, lacks_v6; /* no mail leaves from `host` over that address family */
 };
 
 struct domain_dns {

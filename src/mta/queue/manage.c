@@ -428,8 +428,8 @@ static size_t plan_control(
 }
 
 /* Returns how much the action raises a control row's version. If two nodes change one row at once,
- * the order that sends less gets the higher version and wins, as if it had come last. The versions
- * differ, so the shard's owner notices the winning order. */
+ * the action that sends less mail gets the higher version and wins, as if it had come last. The
+ * versions differ, so the shard's owner notices the winner. */
 static uint64_t version_step(const struct walk *walk)
 {
 	static const uint8_t steps[] = {

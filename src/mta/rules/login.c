@@ -71,7 +71,7 @@ static struct error *parse_groups(
 	return NULL;
 }
 
-/* A sender, the maker of an API token or an operator need not have an address. */
+/* A `user` without an address, such as the null sender or an operator, is in no group. */
 static struct error *is_member(
 	struct rule_run *run, struct address user, struct slice group, bool *ret_is)
 {

@@ -14,6 +14,6 @@ void cluster_settings_check(
 	struct op *op, const struct node_info *self, const struct node_info *nodes, size_t count);
 
 /* Compares the followers and clocks of this data centre's nodes. Returns this node's share of the
- * sweep, which is widened to make up for any difference. */
+ * sweep. That is all of the dirty markers if another node lacks one of this node's followers. */
 struct sweep_share cluster_settings_share_sweep(struct op *op, const struct node_info *self,
 	const struct node_info *nodes, size_t count, const struct roster *roster);

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Reports which safeguards of docs/guides/health.md this node's settings switch off. The status
- * "well" says nothing about those. */
+/* Reports which of the safeguards behind the promises of docs/guides/health.md this node's settings
+ * switch off. The status "well" says nothing about those. */
 
 #include "base/arena.h"
 

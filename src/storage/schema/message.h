@@ -168,8 +168,8 @@ extern const struct row_type shared_to_row;
 struct slice key_message_bucket(struct arena *arena, struct mailbox_id mailbox, uint32_t uid);
 struct slice key_location(struct arena *arena, struct mailbox_id mailbox, uint32_t uid);
 struct slice key_message_names(struct arena *arena, uint64_t name_hash);
-/* Returns the number of partitions that may have a name: that of key_message_names(), and in an
- * encrypted store also the one from before the encryption. */
+/* Returns the number of partitions that may list this hash of a Message-ID: that of
+ * key_message_names(), and in an encrypted store also the one from before the encryption. */
 size_t keys_message_names(struct arena *arena, uint64_t name_hash, struct slice ret_keys[static 2]);
 struct slice key_message_name(
 	struct arena *arena, struct account_id account, struct message_id message);

@@ -9,7 +9,7 @@
 MUST_CHECK struct error *access_load_recent(struct op *op, struct principal who,
 	const struct access_mailbox *mailbox, uint32_t uidnext, bool rereads);
 
-/* Returns the lowest UID that no session has claimed, according to this node's copy of the marker.
+/* Returns the lowest UID that no session has claimed, according to this node's \Recent marker.
  * With `claims`, and unless the mailbox is open read-only, the snapshot's messages are no longer
  * recent to any other session. */
 uint32_t access_take_recent(struct principal who, const struct access_mailbox *mailbox,

@@ -87,7 +87,7 @@ static struct error *commit_append(struct op *op, struct append *append)
 		is_unused = err ? error_nothing_written(err) : append->result->was_done_before;
 	}
 	if (is_unused)
-		append_abandon(op, append->store, append_stored_content(op, append));
+		append_abandon(op, append->store, append_list_stored_content(op, append));
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
 	if (!err && pieces)
 		pieces_committed(append->store, pieces, change.operation.uuid);
@@ -178,7 +178,7 @@ struct error *append_prepare(struct op *op, struct append *append)
 	if (!err)
 		err = begin_threads(op, append);
 	if (err)
-		append_abandon(op, append->store, append_stored_content(op, append));
+		append_abandon(op, append->store, append_list_stored_content(op, append));
 	return err;
 }
 

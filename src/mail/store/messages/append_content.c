@@ -302,12 +302,12 @@ static struct slice undo_detail(struct op *op, const struct append *append, bool
 	return buf_as_slice(&detail);
 }
 
-struct slice append_all_content(struct op *op, const struct append *append)
+struct slice append_list_content(struct op *op, const struct append *append)
 {
 	return undo_detail(op, append, false);
 }
 
-struct slice append_stored_content(struct op *op, const struct append *append)
+struct slice append_list_stored_content(struct op *op, const struct append *append)
 {
 	return undo_detail(op, append, true);
 }

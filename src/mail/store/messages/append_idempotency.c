@@ -95,7 +95,8 @@ static struct error *find_earlier_append(struct op *op, struct append *append,
 	 * expires when the key should. */
 	TRY(plan_find_idempotency_key(op, plan, key, append->once_applied, ret_row));
 	/* The log is newer than the idempotency row, so it takes precedence. The exception is a
-	 * released key, for which both the row and the log row that created it are ignored. */
+	 * key that `import forget` has released, for which both the row and the log row that
+	 * created it are ignored. */
 	bool is_released = append->has_once && append->once.released;
 	if (*ret_row && is_released &&
 		uuid_equal((*ret_row)->row.operation_id, append->once.operation_id))
@@ -155,9 +156,9 @@ struct error *append_check_duplicate(
 	return *ret_is_duplicate ? answer_duplicate(op, append, plan, row) : NULL;
 }
 
-/* An unapplied delivery in the log is newer than the idempotency row, and releasing the key needs a
- * higher version than the row that it will produce. `applied` is read before the row, so that no
- * delivery falls between the two. */
+/* A delivery in the unapplied log is newer than the idempotency row. Such a delivery will write
+ * that row later, and a release of the key must have a higher version than that write. `applied` is
+ * read before the row, so that no delivery falls between the two. */
 struct error *append_find_latest(struct op *op, struct append *append)
 {
 	struct commit *commit = append->store->commit;

@@ -166,7 +166,7 @@ struct commit_change append_change(
 		.context = append,
 		.commits_if_noop = append->own != NULL,
 		.once_key = request->once_key,
-		.ledger_detail = append_all_content(op, append),
+		.ledger_detail = append_list_content(op, append),
 		.content_put_ns = append->begun_ns};
 	if (request->shared)
 		change.content_put_ns = MIN_OF(change.content_put_ns, request->shared->made_ns);

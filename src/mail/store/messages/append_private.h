@@ -75,8 +75,8 @@ MUST_CHECK struct error *append_store(
 
 /* These return a `detail` for gc_add_candidates() and append_abandon(). The first lists the content
  * of every message, and the second only content that may be stored. */
-struct slice append_all_content(struct op *op, const struct append *append);
-struct slice append_stored_content(struct op *op, const struct append *append);
+struct slice append_list_content(struct op *op, const struct append *append);
+struct slice append_list_stored_content(struct op *op, const struct append *append);
 
 /* Files content that is certainly uncommitted for garbage collection. */
 void append_abandon(struct op *op, struct mail_store *store, struct slice detail);

@@ -147,7 +147,8 @@ static void abandon_unused(struct op *op, const struct batch *batch)
 	for (size_t i = 0; i < batch->prepared; i++) {
 		const struct commit_change *change = &batch->changes[i];
 		if (change->err ? error_nothing_written(change->err) : !change->modseq)
-			buf_append(&detail, append_stored_content(op, &batch->members[i].append));
+			buf_append(
+				&detail, append_list_stored_content(op, &batch->members[i].append));
 	}
 	append_abandon(op, batch->store, buf_as_slice(&detail));
 }
