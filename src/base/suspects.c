@@ -64,7 +64,7 @@ static uint64_t turn, turn_ends_ns;
 static _Thread_local uint64_t own_turn;
 static _Thread_local unsigned own_steps;
 static _Thread_local struct {
-	const struct op *op; /* NULL: the thread is not reading */
+	const struct op *op; /* NULL: the thread is not reading a message */
 	struct suspect_guard guard;
 } reading;
 

@@ -14,7 +14,7 @@ struct mailbox {
 /* An unstructured field. Control characters become spaces, and RFC 2047 encodes the rest. */
 void compose_field(struct buf *out, struct slice name, struct slice text);
 
-/* The same for text from a script, which may have encoded words already. */
+/* Like compose_field(), for text from a script, which may have encoded words already. */
 void compose_script_field(struct buf *out, struct slice name, struct slice text);
 
 /* The address must be valid. */

@@ -264,8 +264,6 @@ void imap_write_uid_set(struct imap_session *session, const struct uid_set *uids
 
 /* ---- imap_status.c ---- */
 
-#define IMAP_STATUS_ITEMS_MAX 32
-
 struct imap_status_items {
 	unsigned bits;
 };

@@ -368,8 +368,9 @@ static struct error *make_backup(struct op *op, struct step *step)
 				 uuid_text(&op->arena, step->at.backup));
 }
 
-/* Returns true if the rounds have proved that the store can drop `need`. The rounds prove nothing
- * about a key that this node lacks, such as a lost key that has come back on another node. */
+/* Returns true if the task's passes over the store have proved that it no longer requires `need`.
+ * They prove nothing about a key that this node lacks, such as a lost key that has come back on
+ * another node. */
 static bool is_covered(const struct step *step, struct slice need)
 {
 	const struct slice readable = step->at.readable;

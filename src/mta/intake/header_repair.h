@@ -1,7 +1,7 @@
 #pragma once
 
-/* Repairs a submitted header that large providers would refuse, or that an inner server would
- * rewrite. It does no I/O. */
+/* Repairs a submitted header that large providers would refuse, or that a mail server behind this
+ * one would rewrite. It does no I/O. */
 
 #include "base/arena.h"
 

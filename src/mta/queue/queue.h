@@ -196,7 +196,7 @@ struct queue_request {
 	struct queue_target *targets; /* reordered by the call */
 	size_t target_count;
 	struct uuid cause; /* another id under which a trace finds the mail; nil: none */
-	bool is_inherited; /* from another queue, so the recipients have their debts already */
+	bool is_inherited; /* from another queue, so each recipient's `debts` is set already */
 };
 
 /* The mail is durable and will be attempted if this returns NULL. After an error the queue discards

@@ -22,7 +22,7 @@ struct matcher {
 	struct op *op;
 	const struct query_scope *scope;
 	struct search_message *message;
-	struct query_texts *texts; /* NULL where nothing is read */
+	struct query_texts *texts; /* NULL if the match reads no text of the message */
 };
 
 static struct error *matches(

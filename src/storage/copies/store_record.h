@@ -36,7 +36,7 @@ MUST_CHECK struct error *store_place_was_released(
 	struct op *op, struct engine *engine, struct slice place, bool *ret_was);
 MUST_CHECK struct error *store_released_get(
 	struct op *op, struct engine *engine, struct store_needs *ret_needs);
-/* Records a released need again, and takes it off that list. */
+/* Records again that the store requires `need`, and removes it from the released needs. */
 MUST_CHECK struct error *store_need_reinstate(
 	struct op *op, struct engine *engine, struct slice need);
 

@@ -15,7 +15,7 @@
 #include "mail/store/messages/keywords.h"
 #include "mail/store/folders/uidvalidity.h"
 
-/* How many remote messages without a record are fetched in one command. */
+/* How many remote messages that no earlier transfer has recorded are fetched in one command. */
 #define UNCLAIMED_PER_FETCH 500
 
 /* ---- Mapping mailboxes ---- */

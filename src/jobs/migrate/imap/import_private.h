@@ -33,7 +33,7 @@ struct source_mailbox {
 	struct slice key;  /* the mailbox's name in the cursor, and the sort key */
 	struct slice raw;  /* the name as the source sends it */
 	struct slice name; /* in UTF-8; for an export, our name */
-	struct slice own;  /* with our separator, without the request's `into` */
+	struct slice own;  /* the name with our separator, before `into` is prefixed */
 	struct slice path; /* the destination: here, or for an export there, in UTF-8 */
 	uint32_t special_use;
 	bool is_selectable;

@@ -37,7 +37,7 @@ struct mover {
 
 	/* The state of the current pass. */
 	bool is_last;
-	struct buf differences; /* lines as in the record, without duplicates */
+	struct buf differences; /* one line for each difference, as the move stores it */
 	struct hash_map listed; /* the lines of `differences`, as a set */
 	bool has_unlisted;      /* there are more differences than can be listed */
 	struct buf positions;

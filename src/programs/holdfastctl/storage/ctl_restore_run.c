@@ -1,4 +1,5 @@
-/* Restores a run, and then renews and verifies each account through the ordinary mail store. */
+/* Restores a run, and then renews the UIDVALIDITYs of each account and verifies it, through the
+ * ordinary mail store. */
 
 #include "jobs/backup/survey.h"
 #include "programs/holdfastctl/storage/ctl_restore_run.h"

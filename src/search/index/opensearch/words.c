@@ -43,7 +43,8 @@ struct error *opensearch_new_generation(struct op *op, struct opensearch *shared
 	return NULL;
 }
 
-/* An account without an index gets no marker, because no drop would remove it. */
+/* An account without an index is not marked as requiring words, because only the removal of its
+ * index would remove that mark. */
 struct error *opensearch_want_words(
 	struct index *index, struct op *op, struct account_id account, bool *ret_lacks)
 {

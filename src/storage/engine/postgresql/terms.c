@@ -65,7 +65,8 @@ static struct error *take_state(
 		pool->owner.must_restart(pool->owner.context, err->message);
 		return err;
 	}
-	/* After a loss or an adopted copy, the database reuses transaction ids. */
+	/* After it has lost commits, or after `schema adopt` on a copy, the database reuses
+	 * transaction ids. */
 	const bool has_new_ids =
 		has_lost || (term > pool->term && pool->xid >= pg_read_bigint(cells[NEXT_XID]));
 	if (term > pool->term)
