@@ -67,7 +67,6 @@ services:
   # This service also builds the image for the others.
   schema:
     <<: *holdfast
-    pull_policy: build
     build:
       context: ..
       dockerfile: deploy/Containerfile
