@@ -211,7 +211,7 @@ class Judge:
 
     def sample(self):
         node = self.machine.node
-        node.ctl("compact")
+        node.compact()
         sample = {
             "rows, KiB": size_of(node.data / "rows", "*.sst") >> 10,
             "search index, KiB": size_of(node.data / "index") >> 10,

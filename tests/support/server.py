@@ -22,7 +22,7 @@ import weakref
 from support import basic_tier, claims, control, empty_dns, engine_limits, init_settings
 from support.clock import Clock
 from support.on_demand import BUILD, unpacked
-from support.patience import TIME_FACTOR, deadline
+from support.patience import TIME_FACTOR, deadline, until
 
 HOLDFASTD = BUILD / "src/holdfastd"
 HOLDFASTCTL = BUILD / "src/holdfastctl"
@@ -212,6 +212,16 @@ class Server:
         status, text = control.request(self.data, "GET", f"/v1/tests/idle?seconds={limit}", seconds=limit + 60)
         assert status == 204, text
         return self
+
+    def compact(self):
+        """Repeats the command while it is refused because the server's own compaction is running."""
+
+        def attempt():
+            done = self.ctl("compact", check=False)
+            assert done.returncode == 0 or "already running" in done.stderr, done.stderr + done.stdout
+            return done.returncode == 0
+
+        until(attempt)
 
     def use_clock(self, clock=None):
         """Gives it a clock that the test moves, or that of another node. A running server restarts for that."""

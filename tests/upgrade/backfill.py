@@ -10,12 +10,14 @@ FETCHED = re.compile(r"UID (\d+) EMAILID \((.*?)\) THREADID \(?([\w-]+)")
 
 
 def thread_ids(server, users=(ALICE,)):
-    """{(user, folder, UID, EMAILID): THREADID}"""
+    """{(user, folder, UID, EMAILID): THREADID}, without other users' folders, in which THREADID is always NIL."""
     found = {}
     for user in users:
         with server.imap(user) as client:
             for line in sample_mail.text_of(ok(client.list())):
                 folder = line.split(' "/" ', 1)[1]
+                if "Other Users" in folder:
+                    continue
                 if "\\noselect" in line.lower() or ok(client.select(folder, readonly=True)) == [b"0"]:
                     continue
                 for item in sample_mail.text_of(ok(client.uid("FETCH", "1:*", "(EMAILID THREADID)"))):

@@ -42,7 +42,7 @@ def sound(tmp_path_factory):
             if number == 95:
                 back_up(server)
             server.deliver(noise(f"old {number}", 200))
-        server.settle().ctl("compact")
+        server.settle().compact()
     shutil.copytree(folder, saved := tmp_path_factory.mktemp("saved") / "copy")
     return server, saved
 
@@ -257,7 +257,7 @@ def test_all_mail_is_deferred_while_a_run_cannot_read_a_table(old, table):
         [partition] = {row.partition for row in rows.dump(table) if row.key[:1] == b"\x01"}
         padding = [row._replace(partition=partition, key=b"\x7f" + row.partition) for row in padding]
     rows.put(table, padding)
-    old.start().ctl("compact")
+    old.start().compact()
     old.stop()
     mark = padding[100].value[500:532]
     [path] = [path for path in (old.data / "rows").glob("*.sst") if mark in path.read_bytes()]

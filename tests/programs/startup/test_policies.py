@@ -238,7 +238,7 @@ def test_a_damaged_block_with_the_level_or_the_default_quota_is_repaired(tmp_pat
         server.ctl("quota", "default", "10G", "1000")
         for number in range(60):
             server.deliver(noise(str(number), 100))
-        server.ctl("compact")
+        server.compact()
         server.stop()
         shutil.copytree(server.data, tmp_path / "saved")
         path = max((server.data / "rows").glob("*.sst"), key=lambda path: path.stat().st_size)
