@@ -18,7 +18,7 @@ ROOT = pathlib.Path(__file__).parents[2]
 RELEASE = os.environ.get("HOLDFAST_RELEASE", ROOT / "build-4fc7f98")
 
 
-@pytest.mark.parametrize("level", [pytest.param(1, marks=pytest.mark.full), 8])
+@pytest.mark.parametrize("level", [pytest.param(1, marks=pytest.mark.full), 8, pytest.param(9, marks=pytest.mark.full)])
 def test_a_frozen_keyspace_is_upgraded(cassandra_3, keyspace, tmp_path, level):
     with Remote() as relay, Server(tmp_path, cassandra_settings(cassandra_3, keyspace) | PATIENT_CASSANDRA) as server:
         recorded = frozen.unpack(server, f"cassandra-{level}")

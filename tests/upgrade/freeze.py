@@ -95,6 +95,7 @@ def write_dump(server, database, dump):
 
 @store("postgresql-2", 2)
 @store("postgresql-8", 8)
+@store("postgresql-9", 9)
 def write_postgresql(server):
     with PostgreSQL() as database:
         return write_dump(server, database, dumps.dump_postgresql)
@@ -102,6 +103,7 @@ def write_postgresql(server):
 
 @store("cassandra-1", 1)
 @store("cassandra-8", 8)
+@store("cassandra-9", 9)
 def write_cassandra(server):
     claims.take_engines()
     cluster = Cassandra()
@@ -112,7 +114,7 @@ def write_cassandra(server):
         cluster.down()
 
 
-WRITERS |= {f"level-{level}": (level, write_site) for level in range(1, 9)}
+WRITERS |= {f"level-{level}": (level, write_site) for level in range(1, 10)}
 
 
 # ---- Stores for single tests ----

@@ -22,6 +22,7 @@ FILTERED, GUARDED, HELD, AWAY, LEAVER = (
     f"{name}@example.org" for name in ("filtered", "guarded", "held", "away", "leaver")
 )
 BOSS, SUSPENDED = "boss@shop.example", "boss@firm.example"
+STOLEN, PHISHED, STRICT = "stolen@office.example", "phished@office.example", "user@strict.example"
 RULES = "- {name: doubt, stage: data, if: {body: doubtful}, then: {store: quarantine}}\n"
 UPLOAD = b"the bytes of an upload"
 # The long message is too large for a row of the queue.
@@ -144,7 +145,25 @@ def fill_level_8(server):
     return {}
 
 
+def fill_level_9(server):
+    for domain in "office.example", "strict.example":
+        server.add_domain(domain)
+    for user in STOLEN, PHISHED, STRICT:
+        server.add_user(user)
+    server.ctl("totp", "require", "strict.example")
+    server.ctl("user", "lockdown", STOLEN)
+    server.ctl("alias", "set", "all@office.example", "users:@office.example")
+    kept, closed = (server.ctl_json("throwaway", "create", PHISHED, note)["address"] for note in ("kept", "closed"))
+    server.ctl("throwaway", "close", PHISHED, closed)
+
+    server.deliver(message("invoice", "bank@example.net"), PHISHED)
+    search = server.ctl_json("mail", "search", "office.example", "from:bank@example.net")["search"]
+    server.ctl("mail", "recall", search)
+    return {"throwaway": kept, "closed_throwaway": closed, "search": search}
+
+
 FILLERS = {2: fill_level_2, 3: fill_level_3, 4: fill_level_4, 5: fill_level_5, 6: fill_level_6, 8: fill_level_8}
+FILLERS[9] = fill_level_9
 
 
 def fill(server, level, relay):
@@ -280,6 +299,21 @@ def try_tenants(server, recorded):
     assert is_refused(server.imap, SUSPENDED) and not is_refused(server.imap, BOSS)
 
 
+def try_level_9(server, recorded):
+    secrets = recorded["secrets"]
+    assert is_refused(server.imap, STOLEN) and is_refused(server.imap, STRICT)
+    assert not inbox(server, PHISHED)
+    with server.smtp() as client:
+        client.ehlo("mx.example.net")
+        client.mail("dora@example.net")
+        addresses = secrets["throwaway"], secrets["closed_throwaway"], "all@office.example"
+        assert [client.rcpt(address)[0] for address in addresses] == [250, 550, 550]
+
+    with server.submission(PHISHED) as client:
+        client.sendmail(PHISHED, "all@office.example", message("to all", PHISHED))
+    assert [one["Subject"] for one in inbox(server, PHISHED, 1)] == ["to all"]
+
+
 def try_delivery(server):
     """The forward, the pattern and the domain alias lead to the script, and the drop list stops its sender."""
     for recipient in AWAY, "ticket-7@example.org", "filtered@example.com":
@@ -312,6 +346,8 @@ def try_safeguards(server, recorded, relay):
         try_second_factor(server, recorded)
     if recorded["level"] >= 5:
         try_tenants(server, recorded)
+    if recorded["level"] >= 9:
+        try_level_9(server, recorded)
     try_queue(server, relay)
     try_delivery(server)
     if recorded["level"] >= 2:
@@ -331,5 +367,8 @@ def assert_upgraded(server, recorded, relay):
     sample_mail.assert_same(found, recorded["data"], ignored)
     assert alice.download(recorded["upload"]) == UPLOAD
     sample_mail.assert_healthy_and_writable(server, recorded["data"])
+    if search := recorded["secrets"].get("search"):
+        hits = control.get(server.data, f"/v1/mail-searches/{search}/hits")["hits"]
+        assert [hit["address"] for hit in hits] == [PHISHED]
     try_safeguards(server, recorded, relay)
     assert_sound(server)

@@ -10,7 +10,7 @@ from support.slapd import Slapd, login
 from support.smtp_peer import Remote
 from upgrade import dumps, frozen, sample_mail, sample_site
 
-LEVELS = range(1, 9)
+LEVELS = range(1, 10)
 # A run has no mail log and no counters. A restore skips UIDs, gives JMAP new states, and holds the queue.
 CHANGED_BY_A_RESTORE = (sample_site.MAIL_LOG, "sent_today", "UIDNEXT", "uidnext", "HIGHESTMODSEQ")
 CHANGED_BY_A_RESTORE += ("state", "next_attempt_us", "possible_duplicate")
@@ -45,7 +45,7 @@ def test_a_backup_run_is_restored(bare_server, relay, level):
     assert_sound(bare_server)
 
 
-@pytest.mark.parametrize("level", [2, 8])
+@pytest.mark.parametrize("level", [2, 8, 9])
 def test_a_postgresql_database_is_upgraded(postgresql, relay, tmp_path, level):
     with postgresql.keyspace() as name, Server(tmp_path, postgresql.settings(name) | PATIENT_POSTGRESQL) as server:
         recorded = frozen.unpack(server, f"postgresql-{level}")

@@ -20,6 +20,7 @@ pytestmark = pytest.mark.embedded("the released data is RocksDB's")
 HERE = pathlib.Path(__file__).parent
 FORMATS = {"4fc7f98": 5}
 FORMATS |= dict.fromkeys(["17e84db", "0a08e81", "0c58ce2", "112732c", "21cd38b", "4ecd238", "7e707dd", "b26c796b"], 6)
+FORMATS["cb334179"] = 6
 of_each_release = pytest.mark.parametrize("release", FORMATS)
 
 
@@ -67,7 +68,7 @@ def test_a_released_data_directory_reads_back_whole(bare_server, release, record
     assert (data / "FORMAT").read_text() == "6\n"
     assert abs(bare_server.ctl_json("nodes")["nodes"][0]["seen_us"] / 1e6 - recorded["written_at"]) < 7200
     sample_mail.assert_same(sample_mail.read(bare_server), recorded["data"])
-    bare_server.ctl("compact")
+    bare_server.compact()
     bare_server.restart()
     sample_mail.assert_same(sample_mail.read(bare_server), recorded["data"])
     sample_mail.assert_healthy_and_writable(bare_server, recorded["data"])
