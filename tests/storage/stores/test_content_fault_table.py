@@ -196,7 +196,7 @@ WAYS = {
     "Email/get": ("front/jmap/message/stored", lambda site: jmap(site, "Email/get")),
     "export maildir": ("admin/users/admin_messages", lambda site: export(site, "maildir")),
     "export mbox": ("", lambda site: export(site, "mbox")),
-    "export imap": ("jobs/migrate/imap/export_batch", export_by_imap),
+    "export imap": ("jobs/migrate/imap/export", export_by_imap),
     "archive": ("jobs/task/archive_kind", archive),
     "mail search": ("jobs/recall/scan", search_and_export),
     "mail export": ("mail/vault/recall", download_hit),
