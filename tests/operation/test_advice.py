@@ -146,7 +146,6 @@ WITHOUT_FINDINGS = {
     "storage/engine/postgresql/pool.c",
     "storage/engine/postgresql/schema.c",
     "storage/engine/rocksdb/rocksdb_changes.c",
-    "storage/engine/rocksdb/rocksdb_settings.c",
 }
 
 
