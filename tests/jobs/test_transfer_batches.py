@@ -188,6 +188,13 @@ def test_a_message_that_crashes_the_server_is_set_aside_alone(site, tmp_path):
     assert counts(done)[2] == 1 and inbox(site) == MAILS[:MIDDLE] + MAILS[MIDDLE + 1 :]
 
 
+def test_a_batch_with_invalid_base64_stores_nothing(site):
+    good = {"mailbox": "INBOX", "content": base64.b64encode(MAILS[0]).decode()}
+    body = {"messages": [good, good | {"content": "not base64"}]}
+    status, text = control.request(site.data, "POST", f"/v1/users/{ALICE}/imports/messages", body)
+    assert status == 422 and "base64" in text and not inbox(site)
+
+
 def test_the_route_lists_what_it_stored_before_a_refusal(site):
     path = f"/v1/users/{ALICE}/imports/messages"
     good = {"mailbox": "INBOX", "content": base64.b64encode(MAILS[0]).decode()}

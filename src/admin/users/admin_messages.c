@@ -153,18 +153,24 @@ static struct error *set_idempotency_key(
 	return NULL;
 }
 
+static struct error *decode_content(struct op *op, const json_t *fields, struct slice *ret_content)
+{
+	return base64_decode(&op->arena, json_member_slice(fields, "content"), ret_content)
+		       ? NULL
+		       : op_fail(op, ERR_INVALID, "\"content\" must be base64");
+}
+
 /* `fields` has been validated against new_message_fields. */
 static struct error *read_message(struct admin_request *request, struct account_id account,
-	const json_t *fields, struct append_request *append)
+	const json_t *fields, struct slice content, struct append_request *append)
 {
 	struct op *op = &request->op;
 	uint64_t uid;
 	admin_whole_number(json_object_get(fields, "uid"), &uid);
 	*append = (struct append_request){.account = account,
 		.path = json_member_slice(fields, "mailbox"),
+		.content = content,
 		.uid = (uint32_t)uid};
-	if (!base64_decode(&op->arena, json_member_slice(fields, "content"), &append->content))
-		return op_fail(op, ERR_INVALID, "\"content\" must be base64");
 	if (append->content.len > admin_max_message_bytes()) {
 		request->status = MHD_HTTP_CONTENT_TOO_LARGE;
 		return op_fail(op, ERR_INVALID, "the message is larger than admin.max_message");
@@ -191,7 +197,9 @@ static struct error *add_message(struct admin_request *request)
 	struct append_request append;
 	struct append_result result;
 	TRY(account_named(request, &account));
-	TRY(read_message(request, account, request->body, &append));
+	struct slice content;
+	TRY(decode_content(&request->op, request->body, &content));
+	TRY(read_message(request, account, request->body, content, &append));
 	TRY(mailbox_append(&request->op, request->context->store, &append, &result));
 	request->answer = added_json(&append, &result);
 	return NULL;
@@ -212,11 +220,16 @@ static struct error *add_messages(struct admin_request *request)
 	if (json_array_size(list) > AHEAD_BATCH)
 		return op_fail(&request->op, ERR_INVALID, "more than %zu messages", AHEAD_BATCH);
 
+	/* Invalid base64 breaks the route's schema, so it fails the whole request. */
+	struct slice contents[AHEAD_BATCH];
+	for (size_t i = 0; i < json_array_size(list); i++)
+		TRY(decode_content(&request->op, json_array_get(list, i), &contents[i]));
+
 	struct error *unreadable = NULL;
 	size_t count = 0, done;
 	while (count < json_array_size(list) &&
-		!(unreadable = read_message(
-			  request, account, json_array_get(list, count), &appends[count])))
+		!(unreadable = read_message(request, account, json_array_get(list, count),
+			  contents[count], &appends[count])))
 		count++;
 	/* read_message() sets a status for a message that is too large. It is cleared, because one
 	 * message must not decide the status of the whole batch. */
