@@ -83,7 +83,7 @@ def test_a_dialog_by_keyboard_alone(console, site, domain):
     console.shows(f"keys@{domain}", "h2")
     console.open(f"users/keys@{domain}/folders")
     console.press("empty-INBOX")
-    assert focused() == "dialog-close"
+    until(console.browser, lambda: focused() == "dialog-close")
     keys(Keys.ENTER)
     assert focused() == "empty-INBOX"
 

@@ -534,6 +534,9 @@ def test_a_public_folders_rights_arrive_once_they_can_be_read(old, new, domain, 
     importing = new, SHARED, old.port("imap"), "--clear", "--folder", "Public/News"
     assert "its ACL cannot be read" in run(*importing, name=user)["findings"][0]
     old.doveadm("acl", "add", "-u", user, "Public/News", f"user={user}", "lookup", "read", "admin")
+    assert "no imported user has it" in run(*importing, name=user)["findings"][0]
+    new.ctl("move", "unmark", user)
+    assert counts(run(new, user, old.port("imap"), "--clear", name=user), "failed") == (0,)
     assert counts(run(*importing, name=user), "added", "failed") == (0, 0)
     new.add_user(reader := f"reader@{domain}")
     new.ctl("move", "unmark", reader)

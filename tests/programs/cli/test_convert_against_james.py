@@ -213,7 +213,9 @@ def james_files(james):
 def test_the_pipeline_has_all_that_is_translated():
     names = subprocess.run([HOLDFASTCTL, "convert", "mailets"], capture_output=True, text=True, check=True).stdout
     used = re.findall(r'(?:class|match)="(?:[\w.]+\.)?(\w+)', PIPELINE.read_text())
-    assert set(names.split()) - set(used) == set()
+    # The James that runs here lacks these extensions, so test_convert_james_3_9.py tests them.
+    extensions = {"GlobalRateLimit", "PerRecipientRateLimit", "PerSenderRateLimit", "RspamdScanner"}
+    assert set(names.split()) - set(used) == extensions
 
 
 def test_the_draft_does_what_james_does(tmp_path, monkeypatch):

@@ -30,7 +30,7 @@ def cassandra(tmp_path):
 
 def test_only_upgrade_alters_and_it_keeps_a_longer_grace(cassandra):
     unrepaired = {name for name, options in cassandra.tables.items() if options["read_repair"] == "NONE"}
-    assert unrepaired == {"account", "task", "dkim_key", "rule_list"}
+    assert unrepaired == {"account", "task", "dkim_key", "rule_list", "hash_secret"}
     cassandra.tables["account"] |= {"gc_grace_seconds": "1728000", "class": "UnifiedCompactionStrategy"}
     tuned = copy.deepcopy(cassandra.tables)
     done = cassandra.schema("create", 3)

@@ -135,13 +135,15 @@ def test_a_mount_that_it_cannot_write_names_the_remedy(tmp_path, site):
         container.start()
 
 
-def test_it_stops_during_the_first_start_and_has_printed_the_password(tmp_path, site):
+def test_it_stops_during_the_first_start_and_has_saved_the_password(tmp_path, site):
     with Container(tmp_path, site[0]) as container:
         container.launch()
         until((container.mail / "data").exists, every=0.001)
         assert container.stop() == 0
-        assert "with the password" in container.log.read_text()
-        assert "with the password" not in container.start().log.read_text()
+        password = (container.mail / "etc/postmaster-password").read_text().strip()
+        assert password not in container.log.read_text()
+        with imaplib.IMAP4_SSL(*container.start().published(993), ssl_context=ANY_CERTIFICATE) as client:
+            client.login("postmaster@example.org", password)
 
 
 def is_trusted(container, **authority):
