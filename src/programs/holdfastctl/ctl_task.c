@@ -85,7 +85,13 @@ static bool has_succeeded(const json_t *task)
 	 * `repair` count lost mail separately, so their "unreadable" may be mere attachments that
 	 * Tika can never read. */
 	const bool counts_losses = json_object_get(counts, "rows_lost");
-	return is_in_state(task, "done") && (counts_losses || !ctl_number_of(counts, "unreadable"));
+	const json_int_t unreadable = ctl_number_of(counts, "unreadable");
+	/* These two tasks also count the messages that were unreadable until they were fixed. */
+	const char *kind = json_member_text(task, "kind");
+	const bool has_fixed_all =
+		(strcmp(kind, "reindex-failed") == 0 || strcmp(kind, "reindex") == 0) &&
+		ctl_number_of(counts, "fixed") >= unreadable;
+	return is_in_state(task, "done") && (counts_losses || !unreadable || has_fixed_all);
 }
 
 static void print_summary(struct arena *arena, const json_t *task)
