@@ -13,7 +13,8 @@ ROW(repository_recipient_row, repository_recipient,
 	COLUMN(repository_recipient, route, COLUMN_BYTES),
 	COLUMN(repository_recipient, original, COLUMN_BYTES),
 	COLUMN(repository_recipient, tenant, COLUMN_UUID),
-	OPTIONAL_COLUMN(repository_recipient, user_at_us));
+	COLUMN(repository_recipient, user_at_us, COLUMN_U64),
+	COLUMN(repository_recipient, original_tenant, COLUMN_UUID));
 
 ROW(repository_envelope_row, repository_envelope,
 	COLUMN(repository_envelope, sender, COLUMN_BYTES),

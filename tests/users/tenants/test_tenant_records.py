@@ -184,6 +184,18 @@ def test_quarantined_mail_is_not_released_to_the_next_owner(provider, shop, firm
     assert count(provider, shop.boss) == 0 and kept(provider, "quarantine", f"sender={sender}") == [mail]
 
 
+def test_quarantined_mail_for_an_aliass_target_is_not_released_through_the_next_owner(provider, shop, firm):
+    """The next owner would find the mail in its log, and send it under its own limits."""
+    targets = [shop.boss, "suspect" + outsider()]
+    send_as_stranger(provider, shop.alias("suspect", *targets), sender := outsider())
+    [mail] = kept(provider, "quarantine", f"sender={sender}")
+    give_address_to(provider, shop, firm)
+
+    assert "another tenant" in provider.ctl("repository", "release", "quarantine", mail["id"], check=False).stderr
+    assert kept(provider, "quarantine", f"sender={sender}") == [mail]
+    assert sender not in str(firm.do("GET", "/v1/mail-log"))
+
+
 def test_a_redirect_of_a_former_customers_mail_is_not_returned_to_the_next_owner(provider, shop, firm):
     provider.receiver.script["RCPT"] = "450 4.2.0 Later"
     firm.script(f'redirect "{(far := outsider())}";')
