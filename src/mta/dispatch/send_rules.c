@@ -75,10 +75,12 @@ struct error *keep_queued(struct op *op, struct mail_store *store, struct accoun
 		.recipient_count = batch->count,
 		.received_by_us = item->group.header,
 		.content = batch->content};
-	/* The queue records no tenant for a rewritten sender. */
-	if (slice_equal(item->group.sender, item->envelope.sender))
-		TRY(ownership_to_record(op, accounts, item->sender_owner, item->envelope.sender,
-			&mail.envelope.sender_tenant));
+	/* The queue records no tenant for a rewritten sender, so its present tenant is looked up.
+	 */
+	const bool is_rewritten = !slice_equal(item->group.sender, item->envelope.sender);
+	TRY(ownership_to_record(op, accounts,
+		is_rewritten ? (struct address_owner){0} : item->sender_owner, item->group.sender,
+		&mail.envelope.sender_tenant));
 	return repository_store(op, store, where.repository, &mail, NULL);
 }
 

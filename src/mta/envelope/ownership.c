@@ -32,3 +32,12 @@ struct error *ownership_to_record(struct op *op, struct accounts *accounts,
 	*ret_id = tenant.id;
 	return NULL;
 }
+
+struct error *ownership_of_local_to_record(
+	struct op *op, struct accounts *accounts, struct slice address, struct uuid *ret_id)
+{
+	struct tenant_ref tenant;
+	TRY(tenant_ref_of(op, accounts, address, &tenant));
+	*ret_id = uuid_is_nil(tenant.id) ? FORMER_TENANT_ID : tenant.id;
+	return NULL;
+}

@@ -16,3 +16,8 @@ MUST_CHECK struct error *ownership_decide(struct op *op, struct accounts *accoun
 /* Returns the tenant id that a new record must store for the address. */
 MUST_CHECK struct error *ownership_to_record(struct op *op, struct accounts *accounts,
 	struct address_owner owner, struct slice address, struct uuid *ret_id);
+
+/* Returns the tenant id to store for an address that was local when the mail arrived. If its domain
+ * has been removed since, the id matches no later owner. */
+MUST_CHECK struct error *ownership_of_local_to_record(
+	struct op *op, struct accounts *accounts, struct slice address, struct uuid *ret_id);

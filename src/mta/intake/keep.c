@@ -27,14 +27,14 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 	struct repository_recipient *kept =
 		ARENA_ARRAY(&op->arena, struct repository_recipient, count);
 	for (size_t i = 0; i < count; i++) {
-		struct tenant_ref tenant = {0}, of_original = {0};
+		struct tenant_ref tenant = {0};
 		kept[i] = kept_form(&recipients[i]);
 		if (!kept[i].is_relayed)
 			TRY(tenant_ref_of(op, accounts, kept[i].address, &tenant));
 		if (kept[i].original.len && features_allow(FEATURE_LEVEL_9))
-			TRY(tenant_ref_of(op, accounts, kept[i].original, &of_original));
+			TRY(ownership_of_local_to_record(
+				op, accounts, kept[i].original, &kept[i].original_tenant));
 		kept[i].tenant = tenant.id;
-		kept[i].original_tenant = of_original.id;
 	}
 	struct uuid sender_tenant;
 	TRY(ownership_to_record(op, accounts, mail->sender_owner, mail->sender, &sender_tenant));

@@ -150,12 +150,12 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		TRY(require_same_tenant(op, owners->sender, stored->envelope.sender));
 	if (is_refused_forward(stored, kept))
 		return resolve_forward(op, service, stored, kept, recipient);
-	/* The mail is logged and forwarded in the name of the alias's tenant, so the alias must not
-	 * have changed hands either. */
-	struct address_owner of_original;
+	/* The mail is logged and forwarded for the tenant of the alias or forwarding address, so
+	 * that address must not have changed hands either. */
+	struct address_owner original_owner;
 	TRY(ownership_decide(op, service->accounts, kept->original_tenant,
-		uuid_made_at_us(stored->id), kept->original, &of_original));
-	TRY(require_same_tenant(op, of_original, kept->original));
+		uuid_made_at_us(stored->id), kept->original, &original_owner));
+	TRY(require_same_tenant(op, original_owner, kept->original));
 
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err)

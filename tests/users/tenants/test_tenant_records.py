@@ -11,6 +11,7 @@ from support.smtp_peer import Peer
 from upgrade.frozen import thaw
 
 RULES = "- {name: suspect, stage: data, if: {recipient: 'suspect*'}, then: {store: quarantine}}\n"
+RULES += "- {name: doubtful, stage: data, if: {final_recipient: 'doubtful*'}, then: {store: quarantine}}\n"
 RULES += "- {name: unsent, stage: result, if: {recipient: 'unsent*'}, then: {store: unsent}}\n"
 RULES += "- {name: closed, stage: rcpt, if: {recipient: 'boss+closed*'}, then: reject}\n"
 
@@ -184,16 +185,30 @@ def test_quarantined_mail_is_not_released_to_the_next_owner(provider, shop, firm
     assert count(provider, shop.boss) == 0 and kept(provider, "quarantine", f"sender={sender}") == [mail]
 
 
-def test_quarantined_mail_for_an_aliass_target_is_not_released_through_the_next_owner(provider, shop, firm):
+@pytest.mark.parametrize("is_reprocessed", [False, True])
+def test_mail_held_for_a_target_is_not_released_through_the_next_owner(provider, shop, firm, is_reprocessed):
     """The next owner would find the mail in its log, and send it under its own limits."""
-    targets = [shop.boss, "suspect" + outsider()]
-    send_as_stranger(provider, shop.alias("suspect", *targets), sender := outsider())
-    [mail] = kept(provider, "quarantine", f"sender={sender}")
-    give_address_to(provider, shop, firm)
+    send_as_stranger(provider, shop.alias("desk", shop.boss, "doubtful" + outsider()), sender := outsider())
+    provider.ctl("tenant", "remove", shop.name, "--everything")
+    if is_reprocessed:
+        [first] = kept(provider, "quarantine", f"sender={sender}")
+        provider.ctl("repository", "reprocess", "quarantine", first["id"])
+    provider.ctl("tenant", "add", firm.name, shop.domain)
 
+    [mail] = kept(provider, "quarantine", f"sender={sender}")
     assert "another tenant" in provider.ctl("repository", "release", "quarantine", mail["id"], check=False).stderr
     assert kept(provider, "quarantine", f"sender={sender}") == [mail]
     assert sender not in str(firm.do("GET", "/v1/mail-log"))
+
+
+def test_a_kept_forward_is_not_sent_from_the_next_owners_domain(provider, shop, firm):
+    """Its sender is an SRS address in that domain, so a bounce would appear in the next owner's log."""
+    provider.receiver.script["RCPT"] = "550 5.1.1 Unknown"
+    send_as_stranger(provider, shop.alias("desk", far := "unsent" + outsider()))
+    [mail] = until(lambda: kept(provider, "unsent", f"recipient={far}"))
+    assert mail["sender"].startswith("SRS0=") and mail["sender"].endswith(shop.domain)
+    give_address_to(provider, shop, firm)
+    assert "another tenant" in provider.ctl("repository", "release", "unsent", mail["id"], check=False).stderr
 
 
 def test_a_redirect_of_a_former_customers_mail_is_not_returned_to_the_next_owner(provider, shop, firm):
