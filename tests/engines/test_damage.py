@@ -203,9 +203,9 @@ def test_a_change_that_counts_by_damaged_rows_is_right(world):
 
 
 def test_every_kind_of_task_runs_over_cassandra(world):
-    # The kinds that need an input, an address or a fallback store have tests of their own.
+    # The kinds that need an input, an address, a key or a fallback store have tests of their own.
     kinds = [kind["kind"] for kind in world.one.ctl_json("task", "kinds")["kinds"] if not kind["needs_input"]]
-    kinds = [kind for kind in kinds if kind not in ("accept-loss", "move-content", "empty-fallback")]
+    kinds = [kind for kind in kinds if kind not in ("accept-loss", "encrypt", "move-content", "empty-fallback")]
     assert len(kinds) >= 13
     # All at once: two nodes take two each, and none is in the way of another.
     for kind, task in [(kind, world.submit(kind)) for kind in kinds]:

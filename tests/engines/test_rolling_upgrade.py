@@ -12,7 +12,7 @@ import support.server
 from support import init_settings
 from support.backups import back_up, backing_up, new_server, offline, restored, runs
 from support.jmap import Jmap
-from support.jmap_sending import changes, draft, send
+from support.jmap_sending import changes, draft, send, settled
 from support.nodes import PATIENT_DATABASE, Nodes
 from support.patience import until
 from support.probes import expunge, selected, view
@@ -69,7 +69,8 @@ def use(server, text):
         expunge(client, view(server, ALICE, "Archive").uids[f"{text} expunged"])
     server.ctl("user", "quota", ALICE, "0", "1000")
     user = Jmap(server, ALICE)
-    return send(user, draft(user, BOB))
+    settled(user, sent := send(user, draft(user, BOB)))
+    return sent
 
 
 def assert_has(server, texts, state, submissions):
