@@ -220,7 +220,8 @@ static struct error *add_messages(struct admin_request *request)
 	if (json_array_size(list) > AHEAD_BATCH)
 		return op_fail(&request->op, ERR_INVALID, "more than %zu messages", AHEAD_BATCH);
 
-	/* Invalid base64 breaks the route's schema, so it fails the whole request. */
+	/* All contents are decoded before any message is stored, because invalid base64 in one of
+	 * them must fail the whole request. */
 	struct slice contents[AHEAD_BATCH];
 	for (size_t i = 0; i < json_array_size(list); i++)
 		TRY(decode_content(&request->op, json_array_get(list, i), &contents[i]));

@@ -86,7 +86,8 @@ static bool has_succeeded(const json_t *task)
 	 * Tika can never read. */
 	const bool counts_losses = json_object_get(counts, "rows_lost");
 	const json_int_t unreadable = ctl_number_of(counts, "unreadable");
-	/* These two tasks also count the messages that were unreadable until they were fixed. */
+	/* The tasks `reindex-failed` and `reindex` count a message as "unreadable" even if they
+	 * then index it, and as "fixed" too. */
 	const char *kind = json_member_text(task, "kind");
 	const bool has_fixed_all =
 		(strcmp(kind, "reindex-failed") == 0 || strcmp(kind, "reindex") == 0) &&
