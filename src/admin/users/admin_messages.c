@@ -213,7 +213,7 @@ static bool is_refusal(const struct error *err)
 static struct error *add_messages(struct admin_request *request)
 {
 	const json_t *list = json_object_get(request->body, "messages");
-	struct append_request appends[AHEAD_BATCH];
+	struct append_request appends[AHEAD_BATCH] = {0};
 	struct append_result results[AHEAD_BATCH];
 	struct account_id account;
 	TRY(account_named(request, &account));
