@@ -57,7 +57,8 @@ struct error *failed_mail_describe(struct op *op, struct accounts *accounts,
 						     .parameters = item->envelope.parameters,
 						     .flags = item->envelope.flags,
 						     .protocol = SLICE("queue"),
-						     .sender_tenant = sender_tenant},
+						     .sender_tenant = sender_tenant,
+						     .arrived_us = queue_item_arrived_us(item)},
 		.received_by_us = item->group.header,
 		.content = content};
 	for (size_t i = 0; i < item->recipient_count; i++) {

@@ -264,7 +264,8 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 			.submitter = ID_IS_NIL(mail->submitter) ? mail->script_owner.uuid
 								: mail->submitter.uuid,
 			.is_user_priority = mail->login.len && !mail->is_rule_priority,
-			.login = mail->login},
+			.login = mail->login,
+			.arrived_us = features_allow(FEATURE_LEVEL_9) ? mail->arrived_us : 0},
 		.content = buf_as_slice(&content),
 		.targets = a->queued,
 		.target_count = a->count};

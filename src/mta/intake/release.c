@@ -17,6 +17,12 @@ struct owners {
 	struct address_owner sender, *recipients;
 };
 
+static uint64_t arrival_of(const struct repository_mail *stored)
+{
+	return stored->envelope.arrived_us ? stored->envelope.arrived_us
+					   : uuid_made_at_us(stored->id);
+}
+
 static struct error *find_owners(struct op *op, struct accounts *accounts,
 	const struct repository_mail *stored, struct owners *ret_owners)
 {
@@ -48,7 +54,8 @@ static struct delivery_mail mail_of(
 		.virus_level = envelope->virus_level,
 		.login = envelope->login,
 		.cause = stored->id,
-		.stored_id = stored->id};
+		.stored_id = stored->id,
+		.arrived_us = arrival_of(stored)};
 }
 
 static struct error *require_same_tenant(
@@ -63,7 +70,8 @@ static struct error *require_same_tenant(
 }
 
 /* The stored mail records no tenant for the targets of an alias. So a mailbox in another tenant
- * gets the mail only if it already had its address when the mail was stored. */
+ * gets the mail only if it already had its address when the mail arrived. Another tenant's aliases
+ * and forwards apply only if that tenant already had their domain. */
 static struct error *require_same_target_owners(struct op *op,
 	const struct delivery_service *service, const struct repository_mail *stored,
 	const struct delivery_recipient *recipient)
@@ -73,13 +81,21 @@ static struct error *require_same_target_owners(struct op *op,
 		bool is_same = true;
 		if (target->kind == TARGET_ACCOUNT && target->exit.len)
 			TRY(user_has_had_address(op, service->accounts, target->address,
-				uuid_made_at_us(stored->id), &is_same));
+				arrival_of(stored), &is_same));
 		if (!is_same)
 			return op_fail(op, ERR_EXISTS,
 				"it leads to " SLICE_FMT
 				" in another tenant, who did not have that "
-				"address when the mail was stored",
+				"address when the mail arrived",
 				SLICE_ARG(target->address));
+
+		const bool is_named_directly = target->kind == TARGET_ACCOUNT &&
+					       slice_equal(target->exit, target->address);
+		if (!is_named_directly && target->entered_owned_us > arrival_of(stored))
+			return op_fail(op, ERR_EXISTS,
+				"it leads through a domain that has passed to another tenant since "
+				"the "
+				"mail arrived, so the mail can only be downloaded or deleted");
 	}
 	return NULL;
 }

@@ -105,6 +105,7 @@ struct delivery_mail {
 	/* If the mail comes from a repository, this is its id there. The idempotency key is then
 	 * derived from this id. */
 	struct uuid stored_id;
+	uint64_t arrived_us; /* when a mail from a repository first arrived; 0 for other mail */
 
 	/* delivery_prepare() sets the following members. */
 	bool has_received_id;

@@ -46,6 +46,12 @@ static inline bool queue_item_is_local(const struct queue_item *item)
 	return item->recipient_count && !uuid_is_nil(item->recipients[0].account);
 }
 
+/* When the mail first reached the server, which is before any time in a repository. */
+static inline uint64_t queue_item_arrived_us(const struct queue_item *item)
+{
+	return item->envelope.arrived_us ? item->envelope.arrived_us : item->envelope.accepted_us;
+}
+
 /* The local address that is responsible for the group; empty if none is. */
 static inline struct slice queue_item_owner(const struct queue_item *item)
 {

@@ -7,6 +7,7 @@
 #include "format/header.h"
 #include "mail/store/content/held_content.h"
 #include "mta/repository/internal.h"
+#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(stored, "repository_stored_total", "Messages stored in a mail repository");
 
@@ -69,6 +70,8 @@ static struct error *write_mail(struct op *op, struct mail_store *store, struct 
 	mail.envelope.own_length = mail.received_by_us.len;
 	mail.envelope.subject = subject_of(arena, mail.content);
 	mail.envelope.reason = shortened(mail.envelope.reason);
+	if (!features_allow(FEATURE_LEVEL_9))
+		mail.envelope.arrived_us = 0;
 	uint64_t at_us = blob_put_us(id);
 	mutations_put(&rows, &repository_day_table, key_repository_days(),
 		key_repository_day(arena, repository_day_of(at_us), name),

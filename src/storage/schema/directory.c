@@ -51,7 +51,8 @@ ROW(domain_row, domain,
 	COLUMN(domain, is_leaving, COLUMN_U8),
 	COLUMN(domain, owned_since, COLUMN_U32),
 	OPTIONAL_COLUMN(domain, released_by),
-	OPTIONAL_COLUMN(domain, requires_two_step));
+	OPTIONAL_COLUMN(domain, requires_two_step),
+	OPTIONAL_COLUMN(domain, owned_since_us));
 
 ROW(alias_row, alias,
 	COLUMN(alias, revision, COLUMN_U32),

@@ -81,6 +81,9 @@ struct domain {
 	 * while it has a tenant. */
 	uint64_t released_by;
 	uint64_t requires_two_step; /* from feature level 9 on */
+	/* From feature level 9 on: the time at which the domain was last created or changed tenant.
+	 */
+	uint64_t owned_since_us;
 };
 
 extern const struct table domain_table;

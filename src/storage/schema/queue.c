@@ -23,7 +23,8 @@ ROW(queue_envelope_row, queue_envelope,
 	COLUMN(queue_envelope, is_user_priority, COLUMN_U8),
 	COLUMN(queue_envelope, login_tenant.id, COLUMN_UUID),
 	COLUMN(queue_envelope, login_tenant.name, COLUMN_TEXT),
-	COLUMN(queue_envelope, sender_tenant, COLUMN_UUID));
+	COLUMN(queue_envelope, sender_tenant, COLUMN_UUID),
+	OPTIONAL_COLUMN(queue_envelope, arrived_us));
 
 ROW(queue_content_row, queue_content,
 	COLUMN(queue_content, bytes, COLUMN_BYTES));

@@ -44,6 +44,8 @@ struct queue_envelope {
 	uint8_t is_user_priority;       /* that user chose `priority`; from feature level 5 */
 	struct tenant_ref login_tenant; /* from feature level 6 */
 	struct uuid sender_tenant;      /* also from feature level 6; nil: the sender is not ours */
+	/* For mail from a repository: when it first arrived, from feature level 9. Otherwise 0. */
+	uint64_t arrived_us;
 };
 
 #define QUEUE_PRIORITY_NORMAL 9

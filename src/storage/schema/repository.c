@@ -31,7 +31,8 @@ ROW(repository_envelope_row, repository_envelope,
 	COLUMN(repository_envelope, subject, COLUMN_BYTES),
 	COLUMN(repository_envelope, size, COLUMN_U64),
 	COLUMN(repository_envelope, own_length, COLUMN_U64),
-	COLUMN(repository_envelope, sender_tenant, COLUMN_UUID));
+	COLUMN(repository_envelope, sender_tenant, COLUMN_UUID),
+	OPTIONAL_COLUMN(repository_envelope, arrived_us));
 /* clang-format on */
 
 const struct table repository_day_table = {

@@ -49,6 +49,9 @@ struct repository_envelope {
 	struct slice login; /* empty: not authenticated */
 	struct slice reason;
 	struct uuid sender_tenant; /* as in tenant_ref.h; from feature level 6 */
+	/* For mail from the queue or a repository: when it first arrived, from feature level 9.
+	 * Otherwise 0. */
+	uint64_t arrived_us;
 	/* The remaining fields are set by repository_store(), not by its caller. */
 	struct slice recipients;
 	struct slice subject;

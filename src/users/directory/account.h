@@ -81,6 +81,9 @@ struct delivery_target {
 	/* The users whose forwards the recipient's mail passes through, as an array of struct
 	 * account_id. Only the first target of a recipient has this field set. */
 	struct slice forwarders;
+	/* Of the domains that the resolution entered from another tenant, the latest time at which
+	 * one got its present owner; 0 if it entered none. */
+	uint64_t entered_owned_us;
 };
 
 /* Resolves a recipient through any levels of aliases, to each account once. The result may include

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "storage/schema/feature_level.h"
 #include "users/directory/tenants/tenants.h"
 
 struct error *domain_must_exist(
@@ -91,6 +92,8 @@ struct error *domain_salt_key(
 void domain_change_hands(struct domain *domain)
 {
 	domain->owned_since = domain->revision;
+	if (features_allow(FEATURE_LEVEL_9))
+		domain->owned_since_us = clock_realtime_us();
 }
 
 static struct error *make_domain(struct op *op, void *row, bool found, void *context)

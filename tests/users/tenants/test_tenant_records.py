@@ -272,6 +272,63 @@ def test_an_alias_does_not_release_mail_to_its_targets_next_owner(provider, shop
     assert count(provider, shop.boss) == 0
 
 
+def change_hands(server, old, new, way):
+    if way == "removal":
+        give_address_to(server, old, new)
+    else:
+        hand_over(server, old, new)
+
+
+def assert_stays(server, repository, sender):
+    [mail] = kept(server, repository, f"sender={sender}")
+    for verb in "release", "reprocess":
+        assert "another tenant" in server.ctl("repository", verb, repository, mail["id"], check=False).stderr
+    assert kept(server, repository, f"sender={sender}") == [mail]
+
+
+@pytest.mark.parametrize("way", ["removal", "transfer"])
+@pytest.mark.parametrize("kind", ["an old user", "an outsider"])
+def test_a_release_does_not_follow_the_next_owners_alias(provider, shop, firm, way, kind):
+    suspect = Customer(provider, "third").join().alias("suspect", desk := shop.alias("desk", shop.clerk))
+    send_as_stranger(provider, suspect, early := outsider())
+    change_hands(provider, shop, firm, way)
+    target = firm.boss if kind == "an old user" else outsider()
+    firm.do("PUT", f"/v1/aliases/{desk}", {"targets": [target]})
+    assert_stays(provider, "quarantine", early)
+    assert early not in str(log_of(firm))
+
+    send_as_stranger(provider, suspect, late := outsider())
+    provider.ctl("repository", "release", "quarantine", kept(provider, "quarantine", f"sender={late}")[0]["id"])
+    if kind == "an old user":
+        until(lambda: count(provider, target) == 1)
+    else:
+        until_received(provider, target)
+
+
+def test_an_alias_releases_mail_to_a_mailbox_that_was_transferred(provider, shop, firm):
+    send_as_stranger(provider, Customer(provider, "own").alias("suspect", shop.boss), sender := outsider())
+    hand_over(provider, shop, firm)
+    provider.ctl("repository", "release", "quarantine", kept(provider, "quarantine", f"sender={sender}")[0]["id"])
+    until(lambda: count(provider, shop.boss) == 1)
+
+
+@pytest.mark.parametrize("way", ["removal", "transfer"])
+def test_mail_that_is_stored_again_keeps_the_time_of_its_arrival(provider, shop, firm, way):
+    """Its last copy is newer than the next owner's domain and users."""
+    desk = shop.alias("desk", shop.clerk, "doubtful" + outsider())
+    send_as_stranger(provider, Customer(provider, "third").join().alias("chain", desk), sender := outsider())
+    change_hands(provider, shop, firm, way)
+    firm.do("PUT", f"/v1/aliases/{desk}", {"targets": [shop.boss]})
+
+    provider.receiver.script["RCPT"] = "550 5.1.1 Unknown"
+    for verb in "reprocess", "release":
+        [mail] = kept(provider, "quarantine", f"sender={sender}")
+        provider.ctl("repository", verb, "quarantine", mail["id"])
+    until(lambda: kept(provider, "refused-forwards", f"sender={sender}"))
+    assert_stays(provider, "refused-forwards", sender)
+    assert count(provider, shop.boss) == 0 and sender not in str(log_of(firm))
+
+
 @pytest.mark.parametrize("repository", ["undeliverable", "unsent"])
 def test_a_copy_from_the_queue_is_not_taken_for_the_next_owners(provider, firm, repository):
     """The copy is newer than the next owner's accounts, although the mail is older."""
