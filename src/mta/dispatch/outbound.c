@@ -516,6 +516,7 @@ static void send_local(struct op *op, struct outbound *outbound, struct queue_at
 		.login = item->envelope.login,
 		.cannot_be_refused = outbound->options.is_local_only,
 		.queued_us = item->envelope.accepted_us,
+		.arrived_us = item->envelope.arrived_us,
 		.protocol = "queue",
 		.peer = ""};
 	delivery_prepare(&mail, item->recipient_count);

@@ -76,12 +76,13 @@ struct error *keep_queued(struct op *op, struct mail_store *store, struct accoun
 		.recipient_count = batch->count,
 		.received_by_us = item->group.header,
 		.content = batch->content};
-	/* The queue records no tenant for a rewritten sender, so its present tenant is looked up.
-	 */
-	const bool is_rewritten = !slice_equal(item->group.sender, item->envelope.sender);
-	TRY(ownership_to_record(op, accounts,
-		is_rewritten ? (struct address_owner){0} : item->sender_owner, item->group.sender,
-		&mail.envelope.sender_tenant));
+	/* A forward's rewritten sender is in a domain of the tenant that forwarded the mail. */
+	struct address_owner owner = item->sender_owner;
+	if (!slice_equal(item->group.sender, item->envelope.sender))
+		TRY(ownership_decide(op, accounts, item->group.owner_tenant.id,
+			item->envelope.accepted_us, item->group.sender, &owner));
+	TRY(ownership_to_record(
+		op, accounts, owner, item->group.sender, &mail.envelope.sender_tenant));
 	return repository_store(op, store, where.repository, &mail, NULL);
 }
 

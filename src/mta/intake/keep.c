@@ -32,7 +32,7 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 		if (!kept[i].is_relayed)
 			TRY(tenant_ref_of(op, accounts, kept[i].address, &tenant));
 		if (kept[i].original.len && features_allow(FEATURE_LEVEL_9))
-			TRY(ownership_of_local_to_record(
+			TRY(ownership_to_record_for_alias(
 				op, accounts, kept[i].original, &kept[i].original_tenant));
 		kept[i].tenant = tenant.id;
 	}

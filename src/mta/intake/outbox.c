@@ -41,6 +41,7 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 		.virus_level = outgoing->virus_level,
 		.name = ID_SLICE(entry->content),
 		.cause = outgoing->cause,
+		.arrived_us = outgoing->arrived_us,
 		.queue_id = entry->queue_id,
 		.forwarder = outgoing->forwarder,
 		.script_owner = account};

@@ -13,37 +13,27 @@
 #include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
-struct owners {
-	struct address_owner sender, *recipients;
-};
-
 static uint64_t arrival_of(const struct repository_mail *stored)
 {
 	return stored->envelope.arrived_us ? stored->envelope.arrived_us
 					   : uuid_made_at_us(stored->id);
 }
 
-static struct error *find_owners(struct op *op, struct accounts *accounts,
-	const struct repository_mail *stored, struct owners *ret_owners)
+static struct error *find_senders_owner(struct op *op, struct accounts *accounts,
+	const struct repository_mail *stored, struct address_owner *ret_owner)
 {
-	const uint64_t stored_us = uuid_made_at_us(stored->id);
-	ret_owners->recipients =
-		ARENA_ARRAY(&op->arena, struct address_owner, stored->recipient_count);
-	for (size_t i = 0; i < stored->recipient_count; i++)
-		TRY(ownership_decide(op, accounts, stored->recipients[i].tenant, stored_us,
-			stored->recipients[i].address, &ret_owners->recipients[i]));
-	return ownership_decide(op, accounts, stored->envelope.sender_tenant, stored_us,
-		stored->envelope.sender, &ret_owners->sender);
+	return ownership_decide(op, accounts, stored->envelope.sender_tenant,
+		uuid_made_at_us(stored->id), stored->envelope.sender, ret_owner);
 }
 
 /* Builds the delivery_mail for a stored mail. `stored_id` supplies the idempotency key. The
  * operation's id cannot do that, because one operation may handle many mails. */
 static struct delivery_mail mail_of(
-	struct op *op, const struct repository_mail *stored, const struct owners *owners)
+	struct op *op, const struct repository_mail *stored, struct address_owner sender_owner)
 {
 	const struct repository_envelope *envelope = &stored->envelope;
 	return (struct delivery_mail){.sender = envelope->sender,
-		.sender_owner = owners->sender,
+		.sender_owner = sender_owner,
 		.sender_parameters = envelope->parameters,
 		.received_by_us = stored->received_by_us,
 		.content = stored->content,
@@ -58,46 +48,24 @@ static struct delivery_mail mail_of(
 		.arrived_us = arrival_of(stored)};
 }
 
-static struct error *require_same_tenant(
-	struct op *op, struct address_owner owner, struct slice address)
+static struct error *require_same_tenant(struct op *op, struct accounts *accounts,
+	const struct repository_mail *stored, struct uuid recorded, struct slice address)
 {
+	struct address_owner owner;
+	TRY(ownership_decide(op, accounts, recorded, uuid_made_at_us(stored->id), address, &owner));
 	if (!owner.has_changed)
 		return NULL;
 	return op_fail(op, ERR_EXISTS,
-		SLICE_FMT " has passed to another tenant since the mail was stored, so the mail "
+		SLICE_FMT " has passed to another tenant since the mail arrived, so the mail "
 			  "can only be downloaded or deleted",
 		SLICE_ARG(address));
 }
 
-/* The stored mail records no tenant for the targets of an alias. So a mailbox in another tenant
- * gets the mail only if it already had its address when the mail arrived. Another tenant's aliases
- * and forwards apply only if that tenant already had their domain. */
-static struct error *require_same_target_owners(struct op *op,
-	const struct delivery_service *service, const struct repository_mail *stored,
-	const struct delivery_recipient *recipient)
+static struct error *require_same_sender(
+	struct op *op, struct accounts *accounts, const struct repository_mail *stored)
 {
-	for (size_t i = 0; i < recipient->target_count; i++) {
-		const struct delivery_target *target = &recipient->targets[i];
-		bool is_same = true;
-		if (target->kind == TARGET_ACCOUNT && target->exit.len)
-			TRY(user_has_had_address(op, service->accounts, target->address,
-				arrival_of(stored), &is_same));
-		if (!is_same)
-			return op_fail(op, ERR_EXISTS,
-				"it leads to " SLICE_FMT
-				" in another tenant, who did not have that "
-				"address when the mail arrived",
-				SLICE_ARG(target->address));
-
-		const bool is_named_directly = target->kind == TARGET_ACCOUNT &&
-					       slice_equal(target->exit, target->address);
-		if (!is_named_directly && target->entered_owned_us > arrival_of(stored))
-			return op_fail(op, ERR_EXISTS,
-				"it leads through a domain that has passed to another tenant since "
-				"the "
-				"mail arrived, so the mail can only be downloaded or deleted");
-	}
-	return NULL;
+	return require_same_tenant(
+		op, accounts, stored, stored->envelope.sender_tenant, stored->envelope.sender);
 }
 
 /* Only a refused forward has both the protocol "queue" and an original address. */
@@ -116,11 +84,8 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 {
 	const uint64_t stored_us = uuid_made_at_us(stored->id);
 	struct delivery_recipient now = {.address = kept->original, .is_partial = true};
-	struct address_owner owner;
 	bool is_user, is_same;
-	TRY(ownership_decide(
-		op, service->accounts, kept->tenant, stored_us, kept->original, &owner));
-	TRY(require_same_tenant(op, owner, kept->original));
+	TRY(require_same_tenant(op, service->accounts, stored, kept->tenant, kept->original));
 	TRY(user_has_had_address(op, service->accounts, kept->original, UINT64_MAX, &is_user));
 	TRY(user_has_had_address(op, service->accounts, kept->original,
 		kept->user_at_us ? kept->user_at_us : stored_us, &is_same));
@@ -143,14 +108,15 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 			now.target_count = 1;
 		}
 	*ret_recipient = now;
-	return require_same_target_owners(op, service, stored, &now);
+	return ownership_require_same_targets(
+		op, service->accounts, now.targets, now.target_count, arrival_of(stored));
 }
 
 /* Resolves one stored recipient. If the mail was stored for one target of an alias, only that
  * target gets it, unless the target's address now leads elsewhere. An address that was local is
  * never relayed, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
-	const struct repository_mail *stored, const struct owners *owners, size_t index,
+	const struct repository_mail *stored, size_t index,
 	struct delivery_recipient *ret_recipient)
 {
 	const struct repository_recipient *kept = &stored->recipients[index];
@@ -159,23 +125,26 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		.parameters = kept->parameters,
 		.route = kept->route,
 		.has_null_sender = !stored->envelope.sender.len};
-	TRY(require_same_tenant(op, owners->recipients[index], kept->address));
 	/* If the sender's address has changed hands, another server would send its reports to the
 	 * new owner. */
 	if (kept->is_relayed)
-		TRY(require_same_tenant(op, owners->sender, stored->envelope.sender));
+		TRY(require_same_sender(op, service->accounts, stored));
 	if (is_refused_forward(stored, kept))
 		return resolve_forward(op, service, stored, kept, recipient);
+	TRY(require_same_tenant(op, service->accounts, stored, kept->tenant, kept->address));
 	/* The mail is logged and forwarded for the tenant of the alias or forwarding address, so
 	 * that address must not have changed hands either. */
-	struct address_owner original_owner;
-	TRY(ownership_decide(op, service->accounts, kept->original_tenant,
-		uuid_made_at_us(stored->id), kept->original, &original_owner));
-	TRY(require_same_tenant(op, original_owner, kept->original));
+	TRY(require_same_tenant(
+		op, service->accounts, stored, kept->original_tenant, kept->original));
 
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err)
 		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address));
+	/* An address that was outside has no recorded tenant, but its domain may be hosted here by
+	 * now. */
+	if (kept->is_relayed && !recipient->is_relayed)
+		TRY(ownership_require_same_domain(
+			op, service->accounts, SLICE_NONE, kept->address, arrival_of(stored)));
 
 	if (kept->original.len) {
 		for (size_t i = 0; i < recipient->target_count; i++)
@@ -187,9 +156,8 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		recipient->is_relayed = false;
 		recipient->is_partial = true;
 	}
-	return uuid_is_nil(kept->tenant)
-		       ? NULL
-		       : require_same_target_owners(op, service, stored, recipient);
+	return ownership_require_same_targets(op, service->accounts, recipient->targets,
+		recipient->target_count, arrival_of(stored));
 }
 
 /* Leaves out the targets that an earlier recipient has. */
@@ -208,13 +176,13 @@ static void drop_repeats(struct hash_map *seen, struct delivery_recipient *recip
 
 /* A recipient that cannot be resolved gets no targets, and its error is put in `errors`. */
 static struct delivery_recipient *resolve_all(struct op *op, const struct delivery_service *service,
-	const struct repository_mail *stored, const struct owners *owners, struct error **errors)
+	const struct repository_mail *stored, struct error **errors)
 {
 	struct delivery_recipient *all =
 		ARENA_ARRAY(&op->arena, struct delivery_recipient, stored->recipient_count);
 	struct hash_map seen = {0};
 	for (size_t i = 0; i < stored->recipient_count; i++) {
-		errors[i] = resolve(op, service, stored, owners, i, &all[i]);
+		errors[i] = resolve(op, service, stored, i, &all[i]);
 		if (errors[i])
 			all[i].target_count = 0;
 		drop_repeats(&seen, &all[i]);
@@ -245,12 +213,12 @@ struct error *release_mail(
 {
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *first = NULL;
-	struct owners owners = {0};
-	TRY(find_owners(op, service->accounts, stored, &owners));
-	struct delivery_mail mail = mail_of(op, stored, &owners);
+	struct address_owner sender_owner;
+	TRY(find_senders_owner(op, service->accounts, stored, &sender_owner));
+	struct delivery_mail mail = mail_of(op, stored, sender_owner);
 	/* If the sender's address has changed hands, the new owner must neither see the mail in its
 	 * log nor sign it. */
-	if (owners.sender.has_changed) {
+	if (sender_owner.has_changed) {
 		mail.login = SLICE_NONE;
 		mail.flags &= (uint8_t)~QUEUE_MAY_SIGN;
 	}
@@ -263,7 +231,7 @@ struct error *release_mail(
 	mail.peer = "administrator";
 	mail.cannot_be_refused = true;
 	const struct intake_request request = {.mail = &mail,
-		.recipients = resolve_all(op, service, stored, &owners, errors),
+		.recipients = resolve_all(op, service, stored, errors),
 		.recipient_count = count,
 		.has_own_replies = true};
 	const struct intake_result result = intake(op, service, &request);
@@ -295,15 +263,15 @@ static struct error *process_again(struct op *op, const struct delivery_service 
 	struct intake_result *ret_result)
 {
 	const struct repository_envelope *envelope = &stored->envelope;
-	struct owners owners = {0};
-	TRY(find_owners(op, service->accounts, stored, &owners));
-	TRY(require_same_tenant(op, owners.sender, envelope->sender));
+	struct address_owner sender_owner;
+	TRY(find_senders_owner(op, service->accounts, stored, &sender_owner));
+	TRY(require_same_sender(op, service->accounts, stored));
 
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *err = NULL;
-	struct delivery_mail mail = mail_of(op, stored, &owners);
+	struct delivery_mail mail = mail_of(op, stored, sender_owner);
 	const struct intake_request request = {.mail = &mail,
-		.recipients = resolve_all(op, service, stored, &owners, errors),
+		.recipients = resolve_all(op, service, stored, errors),
 		.recipient_count = count,
 		/* Mail that comes from the queue has passed the data stage already. */
 		.rules = slice_equal(envelope->protocol, SLICE("queue")) ? NULL : rules,

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "mail/store/content/held_content.h"
+#include "storage/schema/feature_level.h"
 
 #define FORMAT 1
 #define RECIPIENTS_MAX 1000
@@ -26,8 +27,11 @@ static struct slice encode(struct arena *arena, const struct outgoing *outgoing)
 	for (size_t i = 0; i < outgoing->recipient_count; i++)
 		buf_slice(&out, outgoing->recipients[i]);
 	buf_slice(&out, outgoing->content);
-	if (!uuid_is_nil(outgoing->sender_tenant))
+	const bool has_arrival = outgoing->arrived_us && features_allow(FEATURE_LEVEL_9);
+	if (!uuid_is_nil(outgoing->sender_tenant) || has_arrival)
 		buf_append(&out, uuid_as_slice(&outgoing->sender_tenant));
+	if (has_arrival)
+		buf_varint(&out, outgoing->arrived_us);
 	return buf_as_slice(&out);
 }
 
@@ -54,6 +58,8 @@ struct error *outgoing_decode(struct op *op, struct slice bytes, struct outgoing
 	if (!reader_is_complete(&reader))
 		is_sound &= uuid_from_slice(
 			reader_bytes(&reader, sizeof(struct uuid)), &outgoing.sender_tenant);
+	if (!reader_is_complete(&reader))
+		outgoing.arrived_us = reader_varint(&reader);
 	if (!is_sound || !count || count > RECIPIENTS_MAX || !reader_is_complete(&reader))
 		return op_fail(op, ERR_CORRUPT, "a mail in the outbox is damaged");
 	*ret_outgoing = outgoing;

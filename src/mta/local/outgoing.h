@@ -15,6 +15,7 @@ struct outgoing {
 	uint8_t flags, spam_level, virus_level;
 	struct uuid cause;
 	struct uuid sender_tenant; /* the sender's tenant, for a redirect */
+	uint64_t arrived_us;       /* as in struct delivery_mail; stored from feature level 9 */
 	/* If this key is not empty, the mail is sent only if Sieve does not remember the key. Sieve
 	 * then remembers it. */
 	struct slice memory_key;

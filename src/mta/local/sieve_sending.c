@@ -18,6 +18,7 @@
 #include "mta/envelope/ownership.h"
 
 #define REASON_MAX 400
+#define NEW_OWNER "it leads to an address that has got a new owner since the mail arrived"
 
 static void add(struct buf *list, const struct outgoing *outgoing)
 {
@@ -55,6 +56,20 @@ struct redirected {
 	struct slice content;
 };
 
+/* A script must not pass mail from a repository to the next owner of another tenant's domain. */
+static struct error *require_same_owners(
+	struct op *op, const struct filing *filing, const struct delivery_recipient *recipient)
+{
+	struct accounts *accounts = filing->service->accounts;
+	const uint64_t arrived_us = filing->mail->arrived_us;
+	if (!arrived_us || recipient->is_relayed)
+		return NULL;
+	TRY(ownership_require_same_domain(
+		op, accounts, filing->target->address, recipient->address, arrived_us));
+	return ownership_require_same_targets(
+		op, accounts, recipient->targets, recipient->target_count, arrived_us);
+}
+
 static struct error *plan_redirect(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, bool is_kept, struct redirected *last, struct buf *list)
 {
@@ -73,6 +88,15 @@ static struct error *plan_redirect(struct op *op, const struct filing *filing,
 			return op_fail(op, ERR_INVALID,
 				"the user may not write to the group " SLICE_FMT,
 				SLICE_ARG(recipient.address));
+
+		/* The user must not see the error's text, which may name another tenant's target.
+		 */
+		err = require_same_owners(op, filing, &recipient);
+		if (err && err->kind == ERR_EXISTS)
+			return op_fail(op, ERR_INVALID,
+				"cannot redirect to " SLICE_FMT ": " NEW_OWNER,
+				SLICE_ARG(recipient.address));
+		TRY(err);
 	}
 	/* After editheader, a signature would vouch for fields that the author did not write. */
 	bool is_edited = action->content.ptr != filing->request.content.ptr;
@@ -93,6 +117,7 @@ static struct error *plan_redirect(struct op *op, const struct filing *filing,
 			  .spam_level = mail->spam_level,
 			  .virus_level = mail->virus_level,
 			  .cause = op->id,
+			  .arrived_us = mail->arrived_us,
 			  .memory_key = is_kept ? action->key : SLICE_NONE,
 			  .memory_seconds = action->seconds});
 	return NULL;
@@ -149,6 +174,25 @@ static struct error *check_author(
 		       : refusal;
 }
 
+/* A notification or a reply quotes the mail, so it is restricted like a redirect. */
+static struct error *reaches_new_owner(struct op *op, const struct filing *filing,
+	const struct sieve_action *action, bool *ret_does)
+{
+	*ret_does = false;
+	for (size_t i = 0; filing->mail->arrived_us && i < action->recipient_count; i++) {
+		struct delivery_recipient recipient = {.address = action->recipients[i]};
+		struct error *err = delivery_resolve(op, filing->service, true, &recipient);
+		/* An unknown address counts too, because its domain's owner sees the refusal in the
+		 * mail log. */
+		if (!err || err->kind == ERR_NOT_FOUND)
+			err = require_same_owners(op, filing, &recipient);
+		if (error_is_temporary(err))
+			return err;
+		*ret_does |= err && err->kind == ERR_EXISTS;
+	}
+	return NULL;
+}
+
 /* We vouch, by DKIM and SPF, only for a message that the user could submit as it is. */
 static struct error *plan_message(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, struct buf *list)
@@ -166,6 +210,12 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 	/* A reply quotes the mail, so it must not reach the next owner of the sender's address. */
 	if (is_vacation && filing->mail->sender_owner.has_changed) {
 		note_skipped(op, filing, "the sender's address has passed to another tenant");
+		return NULL;
+	}
+	bool has_new_owner;
+	TRY(reaches_new_owner(op, filing, action, &has_new_owner));
+	if (has_new_owner) {
+		note_skipped(op, filing, NEW_OWNER);
 		return NULL;
 	}
 	if (is_vacation)
@@ -193,6 +243,7 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 		.content = content,
 		.flags = foreign ? 0 : QUEUE_MAY_SIGN,
 		.cause = op->id,
+		.arrived_us = filing->mail->arrived_us,
 		.memory_key = is_vacation ? action->key : SLICE_NONE,
 		.memory_seconds = action->seconds};
 	if (!slice_is_ascii(slice_range(outgoing.content, 0, header_length(outgoing.content))))

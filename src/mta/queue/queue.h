@@ -46,7 +46,7 @@ static inline bool queue_item_is_local(const struct queue_item *item)
 	return item->recipient_count && !uuid_is_nil(item->recipients[0].account);
 }
 
-/* When the mail first reached the server, which is before any time in a repository. */
+/* Returns when the mail first reached the server, also if it has been in a repository since. */
 static inline uint64_t queue_item_arrived_us(const struct queue_item *item)
 {
 	return item->envelope.arrived_us ? item->envelope.arrived_us : item->envelope.accepted_us;

@@ -52,7 +52,7 @@ ROW(domain_row, domain,
 	COLUMN(domain, owned_since, COLUMN_U32),
 	OPTIONAL_COLUMN(domain, released_by),
 	OPTIONAL_COLUMN(domain, requires_two_step),
-	OPTIONAL_COLUMN(domain, owned_since_us));
+	OPTIONAL_COLUMN(domain, acquired_us));
 
 ROW(alias_row, alias,
 	COLUMN(alias, revision, COLUMN_U32),

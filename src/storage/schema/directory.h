@@ -83,7 +83,7 @@ struct domain {
 	uint64_t requires_two_step; /* from feature level 9 on */
 	/* From feature level 9 on: the time at which the domain was last created or changed tenant.
 	 */
-	uint64_t owned_since_us;
+	uint64_t acquired_us;
 };
 
 extern const struct table domain_table;

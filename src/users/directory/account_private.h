@@ -169,6 +169,12 @@ MUST_CHECK struct error *domain_change(struct op *op, struct accounts *accounts,
 	struct domain *ret_domain);
 /* Records that the domain has a new owner, which ends any right to send as its addresses. */
 void domain_change_hands(struct domain *domain);
+/* Returns when the domain was created or last changed hands. Before feature level 9, only the time
+ * of its creation was recorded. */
+static inline uint64_t domain_acquired_us(const struct domain *domain)
+{
+	return MAX_OF(domain->created_us, domain->acquired_us);
+}
 bool name_is_in_domain(struct slice address, struct slice domain);
 
 /* Caches the user's limits from these freshly read rows, to save the next delivery a read. */

@@ -93,7 +93,7 @@ void domain_change_hands(struct domain *domain)
 {
 	domain->owned_since = domain->revision;
 	if (features_allow(FEATURE_LEVEL_9))
-		domain->owned_since_us = clock_realtime_us();
+		domain->acquired_us = clock_realtime_us();
 }
 
 static struct error *make_domain(struct op *op, void *row, bool found, void *context)

@@ -13,6 +13,7 @@ from upgrade.frozen import thaw
 RULES = "- {name: suspect, stage: data, if: {recipient: 'suspect*'}, then: {store: quarantine}}\n"
 RULES += "- {name: doubtful, stage: data, if: {final_recipient: 'doubtful*'}, then: {store: quarantine}}\n"
 RULES += "- {name: unsent, stage: result, if: {recipient: 'unsent*'}, then: {store: unsent}}\n"
+RULES += "- {name: bounced, stage: result, if: {recipient: 'bounced*', result: bounced}, then: {store: unsent}}\n"
 RULES += "- {name: closed, stage: rcpt, if: {recipient: 'boss+closed*'}, then: reject}\n"
 
 
@@ -201,6 +202,16 @@ def test_mail_held_for_a_target_is_not_released_through_the_next_owner(provider,
     assert sender not in str(firm.do("GET", "/v1/mail-log"))
 
 
+def test_a_forward_that_is_kept_after_a_transfer_is_not_the_next_owners(provider, shop, firm):
+    provider.receiver.script["RCPT"] = "450 4.2.0 Later"
+    send_as_stranger(provider, shop.alias("desk", far := "bounced" + outsider()))
+    until_logged(provider, far, "delayed")
+    hand_over(provider, shop, firm)
+    provider.ctl("queue", "bounce", "--recipient", far)
+    [mail] = until(lambda: kept(provider, "unsent", f"recipient={far}"))
+    assert "another tenant" in provider.ctl("repository", "release", "unsent", mail["id"], check=False).stderr
+
+
 def test_a_kept_forward_is_not_sent_from_the_next_owners_domain(provider, shop, firm):
     """Its sender is an SRS address in that domain, so a bounce would appear in the next owner's log."""
     provider.receiver.script["RCPT"] = "550 5.1.1 Unknown"
@@ -305,11 +316,54 @@ def test_a_release_does_not_follow_the_next_owners_alias(provider, shop, firm, w
         until_received(provider, target)
 
 
-def test_an_alias_releases_mail_to_a_mailbox_that_was_transferred(provider, shop, firm):
+def release(server, repository, sender):
+    [mail] = until(lambda: kept(server, repository, f"sender={sender}"))
+    server.ctl("repository", "release", repository, mail["id"])
+
+
+def test_an_alias_does_not_release_mail_to_a_mailbox_that_was_transferred(provider, shop, firm):
     send_as_stranger(provider, Customer(provider, "own").alias("suspect", shop.boss), sender := outsider())
     hand_over(provider, shop, firm)
-    provider.ctl("repository", "release", "quarantine", kept(provider, "quarantine", f"sender={sender}")[0]["id"])
-    until(lambda: count(provider, shop.boss) == 1)
+    assert_stays(provider, "quarantine", sender)
+
+
+def test_mail_for_a_domain_elsewhere_is_not_released_to_its_next_owner(provider, shop, firm):
+    third = Customer(provider, "third").join()
+    provider.ctl("domain", "hosted", shop.domain, "elsewhere")
+    assert not send(provider, third.boss, suspect := shop.at("suspect"))
+    give_address_to(provider, shop, firm)
+    provider.add_user(suspect)
+    assert_stays(provider, "quarantine", third.boss)
+
+
+def test_a_forward_that_a_domain_elsewhere_has_refused_can_be_released(provider, shop, firm):
+    provider.ctl("domain", "hosted", firm.domain, "elsewhere")
+    provider.receiver.script["RCPT"] = "550 5.1.1 Unknown"
+    send_as_stranger(provider, desk := shop.alias("desk", firm.boss), sender := outsider())
+    until(lambda: kept(provider, "refused-forwards", f"sender={sender}"))
+    shop.do("PUT", f"/v1/aliases/{desk}", {"targets": [shop.clerk]})
+    release(provider, "refused-forwards", sender)
+    until(lambda: count(provider, shop.clerk) == 1)
+
+
+@pytest.mark.parametrize("has_changed", [False, True])
+@pytest.mark.parametrize("way", ["redirect", "second redirect", "notify"])
+def test_a_script_does_not_pass_released_mail_to_the_next_owner(provider, shop, firm, way, has_changed):
+    third, fourth = Customer(provider, "third").join(), Customer(provider, "fourth").join()
+    last = fourth if way == "second redirect" else third
+    notify = f'require "enotify"; notify "mailto:{shop.boss}";'
+    if way == "second redirect":
+        third.script(f'redirect "{fourth.boss}";')
+    last.script(notify if way == "notify" else f'redirect "{shop.boss}";')
+    send_as_stranger(provider, third.alias("suspect", third.boss), sender := outsider())
+    if has_changed:
+        give_address_to(provider, shop, firm)
+
+    release(provider, "quarantine", sender)
+    until(lambda: count(provider, last.boss if has_changed else shop.boss))
+    if has_changed:
+        until(lambda: not third.queued() and not fourth.queued())
+        assert count(provider, shop.boss) == 0 and log_of(firm) == []
 
 
 @pytest.mark.parametrize("way", ["removal", "transfer"])

@@ -23,7 +23,7 @@ struct arrival {
 	bool must_exist;             /* another tenant named it, so its absence is reported */
 	struct account_id forwarder; /* the user whose forward names it, or nil */
 	bool is_target;              /* a rule led to the name; the sender did not give it */
-	uint64_t entered_owned_us;   /* as in struct delivery_target */
+	uint64_t owners_since_us;    /* as in struct delivery_target */
 };
 
 struct walk {
@@ -71,7 +71,7 @@ static void add_target(struct walk *walk, struct delivery_target target)
 {
 	target.via = walk->at.via;
 	target.exit = walk->at.exit;
-	target.entered_owned_us = walk->at.entered_owned_us;
+	target.owners_since_us = walk->at.owners_since_us;
 	walk->has_reached_anybody |= target.kind != TARGET_ERROR;
 	*ARENA_PUSH(&walk->op->arena, walk->targets, walk->count) = target;
 }
@@ -165,12 +165,12 @@ static struct error *lead(struct walk *walk, struct slice from, const char *rule
 	struct domain entered = {0};
 	if (!slice_starts_with(to, OUTSIDE_PREFIX))
 		TRY(domain_read_cached(walk->op, walk->accounts, domain_of(to), &entered));
-	const uint64_t owned_us = MAX_OF(entered.created_us, entered.owned_since_us);
 	return add_name(walk, to,
 		(struct arrival){.via = from,
 			.exit = walk->at.exit.len ? walk->at.exit : to,
 			.must_exist = true,
-			.entered_owned_us = MAX_OF(walk->at.entered_owned_us, owned_us)});
+			.owners_since_us =
+				MAX_OF(walk->at.owners_since_us, domain_acquired_us(&entered))});
 }
 
 static struct error *follow_outside(struct walk *walk, struct slice name)

@@ -94,6 +94,15 @@ struct error *user_has_had_address(struct op *op, struct accounts *accounts, str
 	return err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID ? err : NULL;
 }
 
+struct error *domain_owner_since(
+	struct op *op, struct accounts *accounts, struct slice name, uint64_t *ret_us)
+{
+	struct domain row;
+	TRY(read_domain(op, accounts, name, &row));
+	*ret_us = domain_acquired_us(&row);
+	return NULL;
+}
+
 struct error *tenants_of_delivery(struct op *op, struct accounts *accounts, struct slice recipient,
 	const struct delivery_target *target, struct mail_tenants *tenants)
 {

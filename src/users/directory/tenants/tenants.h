@@ -32,6 +32,10 @@ MUST_CHECK struct error *tenant_ref_of(
  * false for an alias, because nothing records where an alias used to lead. */
 MUST_CHECK struct error *user_has_had_address(struct op *op, struct accounts *accounts,
 	struct slice address, uint64_t since_us, bool *ret_has);
+
+/* Returns the time at which the domain of this address was created or last changed hands. */
+MUST_CHECK struct error *domain_owner_since(
+	struct op *op, struct accounts *accounts, struct slice name, uint64_t *ret_us);
 /* Checks whether the tenant that `ref` names is suspended. If `ref` has no id, the tenant of `name`
  * counts. */
 MUST_CHECK struct error *tenant_ref_is_suspended(struct op *op, struct accounts *accounts,
