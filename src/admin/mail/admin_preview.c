@@ -105,7 +105,7 @@ static struct error *preview(struct admin_request *request)
 
 /* A repository stores the recipients as they were given, so an alias is resolved here as a release
  * would resolve it. An address that was on another server, or belonged to another tenant, matches
- * no account. */
+ * no account. Nor does one that leads into a domain whose owner is newer than the mail. */
 static struct error *is_for(struct admin_request *request, const struct repository_mail *mail,
 	struct account_id account, bool *ret_is)
 {
@@ -127,7 +127,8 @@ static struct error *is_for(struct admin_request *request, const struct reposito
 			return err;
 		for (size_t k = 0; !err && k < count; k++)
 			*ret_is |= targets[k].kind == TARGET_ACCOUNT &&
-				   ID_EQUAL(targets[k].account, account);
+				   ID_EQUAL(targets[k].account, account) &&
+				   targets[k].last_acquired_us <= repository_arrived_us(mail);
 	}
 	return NULL;
 }
@@ -135,7 +136,7 @@ static struct error *is_for(struct admin_request *request, const struct reposito
 /* Mail that is older than the user's ownership of the address was meant for a former owner. */
 static bool is_recent(const struct repository_mail *mail, const struct user_info *user)
 {
-	return uuid_made_at_us(mail->id) >=
+	return repository_arrived_us(mail) >=
 	       MAX_OF(user->created_us, user->successor_since_us) / 1000 * 1000;
 }
 

@@ -119,7 +119,7 @@ static struct delivery_target copy_target(struct arena *arena, const struct deli
 	return (struct delivery_target){from->account, arena_dup(arena, from->address), from->kind,
 		arena_dup(arena, from->reply), from->is_away, arena_dup(arena, from->via),
 		arena_dup(arena, from->exit), arena_dup(arena, from->forwarders),
-		from->owners_since_us};
+		from->last_acquired_us};
 }
 #pragma GCC diagnostic pop
 

@@ -76,7 +76,8 @@ struct error *keep_queued(struct op *op, struct mail_store *store, struct accoun
 		.recipient_count = batch->count,
 		.received_by_us = item->group.header,
 		.content = batch->content};
-	/* A forward's rewritten sender is in a domain of the tenant that forwarded the mail. */
+	/* The queue records no tenant for a rewritten sender, but that sender's domain belonged to
+	 * the tenant that forwarded the mail. */
 	struct address_owner owner = item->sender_owner;
 	if (!slice_equal(item->group.sender, item->envelope.sender))
 		TRY(ownership_decide(op, accounts, item->group.owner_tenant.id,

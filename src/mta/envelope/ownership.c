@@ -2,11 +2,11 @@
 
 #include "users/directory/tenants/tenants.h"
 
-/* No tenant has this id, so an address that is recorded with it counts as having changed hands. A
- * copy of a mail records it in place of the operator's id if that has already happened. With the
- * operator's id, ownership_decide() would compare the new owner's account with the copy's later
- * time, and conclude that the address has not changed hands. */
+/* A copy of a mail records this id in place of the operator's if the address has already changed
+ * hands. With the operator's id, ownership_decide() would compare the new owner's account with the
+ * copy's later time, and conclude that the address has not changed hands. */
 #define FORMER_TENANT_ID ((struct uuid){.bytes = {[15] = 2}})
+#define HAS_NEW_OWNER "was added, or has passed to another tenant, since the mail arrived"
 
 struct error *ownership_decide(struct op *op, struct accounts *accounts, struct uuid recorded,
 	uint64_t recorded_us, struct slice address, struct address_owner *ret_owner)
@@ -34,39 +34,36 @@ struct error *ownership_to_record(struct op *op, struct accounts *accounts,
 	return NULL;
 }
 
-struct error *ownership_to_record_for_alias(
-	struct op *op, struct accounts *accounts, struct slice address, struct uuid *ret_id)
+struct error *ownership_is_newer(struct op *op, struct accounts *accounts, struct slice from,
+	struct slice address, uint64_t arrived_us, bool *ret_is)
 {
-	struct tenant_ref tenant;
-	TRY(tenant_ref_of(op, accounts, address, &tenant));
-	*ret_id = uuid_is_nil(tenant.id) ? FORMER_TENANT_ID : tenant.id;
-	return NULL;
-}
-
-static struct error *require_older(struct op *op, uint64_t owner_since_us, uint64_t arrived_us)
-{
-	return owner_since_us <= arrived_us
-		       ? NULL
-		       : op_fail(op, ERR_EXISTS,
-				 "it leads to a domain that was added, or has passed to another "
-				 "tenant, since the mail arrived");
-}
-
-struct error *ownership_require_same_domain(struct op *op, struct accounts *accounts,
-	struct slice from, struct slice address, uint64_t arrived_us)
-{
-	uint64_t since_us = 0;
+	uint64_t acquired_us = 0;
 	bool is_foreign;
 	TRY(tenants_differ(op, accounts, from, address, &is_foreign));
 	if (is_foreign)
-		TRY(domain_owner_since(op, accounts, address, &since_us));
-	return require_older(op, since_us, arrived_us);
+		TRY(domain_acquired_at(op, accounts, address, &acquired_us));
+	*ret_is = acquired_us > arrived_us;
+	return NULL;
 }
 
-struct error *ownership_require_same_targets(struct op *op, struct accounts *accounts,
-	const struct delivery_target *targets, size_t count, uint64_t arrived_us)
+static struct error *refuse_newer_owner(struct op *op, struct accounts *accounts, struct slice from,
+	struct slice address, uint64_t arrived_us)
 {
-	for (const struct delivery_target *target = targets; target < targets + count; target++) {
+	bool is_newer;
+	TRY(ownership_is_newer(op, accounts, from, address, arrived_us, &is_newer));
+	if (!is_newer)
+		return NULL;
+	return op_fail(
+		op, ERR_EXISTS, "the domain of " SLICE_FMT " " HAS_NEW_OWNER, SLICE_ARG(address));
+}
+
+struct error *ownership_refuse_new_owners(struct op *op, struct accounts *accounts,
+	struct slice from, struct slice address, const struct delivery_target *targets,
+	size_t count, uint64_t arrived_us)
+{
+	TRY(refuse_newer_owner(op, accounts, from, address, arrived_us));
+	for (size_t i = 0; i < count; i++) {
+		const struct delivery_target *target = &targets[i];
 		bool is_same = true;
 		if (target->kind == TARGET_ACCOUNT && target->exit.len)
 			TRY(user_has_had_address(
@@ -77,7 +74,15 @@ struct error *ownership_require_same_targets(struct op *op, struct accounts *acc
 				" in another tenant, who did not have that "
 				"address when the mail arrived",
 				SLICE_ARG(target->address));
-		TRY(require_older(op, target->owners_since_us, arrived_us));
+		if (target->last_acquired_us > arrived_us)
+			return op_fail(op, ERR_EXISTS,
+				SLICE_FMT " leads into a domain that " HAS_NEW_OWNER,
+				SLICE_ARG(address));
+		/* An outside target may be in a tenant's domain that is hosted elsewhere. */
+		if (target->kind == TARGET_OUTSIDE)
+			TRY(refuse_newer_owner(op, accounts,
+				target->via.len ? target->via : address, target->address,
+				arrived_us));
 	}
 	return NULL;
 }

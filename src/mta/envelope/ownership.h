@@ -18,17 +18,14 @@ MUST_CHECK struct error *ownership_decide(struct op *op, struct accounts *accoun
 MUST_CHECK struct error *ownership_to_record(struct op *op, struct accounts *accounts,
 	struct address_owner owner, struct slice address, struct uuid *ret_id);
 
-/* Returns the tenant id to store for the alias or forwarding address that a mail came through. If
- * its domain has been removed since, the id matches no later owner. */
-MUST_CHECK struct error *ownership_to_record_for_alias(
-	struct op *op, struct accounts *accounts, struct slice address, struct uuid *ret_id);
+/* Checks whether the domain of `address` was added or changed hands after the mail arrived. A
+ * domain in the same tenant as the address `from` does not count. An empty `from` stands for the
+ * operator. */
+MUST_CHECK struct error *ownership_is_newer(struct op *op, struct accounts *accounts,
+	struct slice from, struct slice address, uint64_t arrived_us, bool *ret_is);
 
-/* Fails with ERR_EXISTS if the local `address` is in another tenant than `from`, and its domain has
- * got its owner after the mail arrived. An empty `from` stands for the operator. */
-MUST_CHECK struct error *ownership_require_same_domain(struct op *op, struct accounts *accounts,
-	struct slice from, struct slice address, uint64_t arrived_us);
-
-/* Fails with ERR_EXISTS if the resolution of a target led into another tenant, and a domain or the
- * mailbox's address there has got its owner after the mail arrived. */
-MUST_CHECK struct error *ownership_require_same_targets(struct op *op, struct accounts *accounts,
-	const struct delivery_target *targets, size_t count, uint64_t arrived_us);
+/* Fails with ERR_EXISTS if ownership_is_newer() holds for `address`, or if one of its targets is
+ * reached through another tenant's domain or mailbox whose owner is newer than the mail. */
+MUST_CHECK struct error *ownership_refuse_new_owners(struct op *op, struct accounts *accounts,
+	struct slice from, struct slice address, const struct delivery_target *targets,
+	size_t count, uint64_t arrived_us);

@@ -1,7 +1,6 @@
 #include "mta/intake/keep.h"
 
 #include "mta/repository/repository.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
@@ -31,9 +30,6 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 		kept[i] = kept_form(&recipients[i]);
 		if (!kept[i].is_relayed)
 			TRY(tenant_ref_of(op, accounts, kept[i].address, &tenant));
-		if (kept[i].original.len && features_allow(FEATURE_LEVEL_9))
-			TRY(ownership_to_record_for_alias(
-				op, accounts, kept[i].original, &kept[i].original_tenant));
 		kept[i].tenant = tenant.id;
 	}
 	struct uuid sender_tenant;

@@ -10,20 +10,28 @@
 #include "base/hash_map.h"
 #include "mta/repository/manage.h"
 #include "mta/scan/scan.h"
+#include "users/directory/addresses/srs.h"
 #include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
-static uint64_t arrival_of(const struct repository_mail *stored)
-{
-	return stored->envelope.arrived_us ? stored->envelope.arrived_us
-					   : uuid_made_at_us(stored->id);
-}
-
+/* The mail is logged for the tenant of its login, and a bounce to an SRS sender goes on to the
+ * original sender. So the sender also counts as having changed hands if one of those has. */
 static struct error *find_senders_owner(struct op *op, struct accounts *accounts,
 	const struct repository_mail *stored, struct address_owner *ret_owner)
 {
-	return ownership_decide(op, accounts, stored->envelope.sender_tenant,
-		uuid_made_at_us(stored->id), stored->envelope.sender, ret_owner);
+	const struct slice sender = stored->envelope.sender;
+	struct slice related[] = {stored->envelope.login, SLICE_NONE};
+	struct error *err =
+		srs_is_address(sender) ? srs_reverse(op, accounts, sender, &related[1]) : NULL;
+	if (error_is_temporary(err))
+		return err;
+
+	TRY(ownership_decide(op, accounts, stored->envelope.sender_tenant,
+		uuid_made_at_us(stored->id), sender, ret_owner));
+	for (size_t i = 0; i < ARRAY_SIZE(related) && !ret_owner->has_changed; i++)
+		TRY(ownership_is_newer(op, accounts, sender, related[i],
+			repository_arrived_us(stored), &ret_owner->has_changed));
+	return NULL;
 }
 
 /* Builds the delivery_mail for a stored mail. `stored_id` supplies the idempotency key. The
@@ -45,7 +53,7 @@ static struct delivery_mail mail_of(
 		.login = envelope->login,
 		.cause = stored->id,
 		.stored_id = stored->id,
-		.arrived_us = arrival_of(stored)};
+		.arrived_us = repository_arrived_us(stored)};
 }
 
 static struct error *require_same_tenant(struct op *op, struct accounts *accounts,
@@ -61,11 +69,13 @@ static struct error *require_same_tenant(struct op *op, struct accounts *account
 		SLICE_ARG(address));
 }
 
-static struct error *require_same_sender(
-	struct op *op, struct accounts *accounts, const struct repository_mail *stored)
+static struct error *require_same_sender(struct op *op, const struct delivery_mail *mail)
 {
-	return require_same_tenant(
-		op, accounts, stored, stored->envelope.sender_tenant, stored->envelope.sender);
+	if (!mail->sender_owner.has_changed)
+		return NULL;
+	return op_fail(op, ERR_EXISTS,
+		"the address or login of its sender has passed to another tenant since the mail "
+		"arrived, so the mail can only be downloaded or deleted");
 }
 
 /* Only a refused forward has both the protocol "queue" and an original address. */
@@ -108,15 +118,15 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 			now.target_count = 1;
 		}
 	*ret_recipient = now;
-	return ownership_require_same_targets(
-		op, service->accounts, now.targets, now.target_count, arrival_of(stored));
+	return ownership_refuse_new_owners(op, service->accounts, kept->original, kept->original,
+		now.targets, now.target_count, repository_arrived_us(stored));
 }
 
 /* Resolves one stored recipient. If the mail was stored for one target of an alias, only that
  * target gets it, unless the target's address now leads elsewhere. An address that was local is
  * never relayed, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
-	const struct repository_mail *stored, size_t index,
+	const struct repository_mail *stored, struct slice login, size_t index,
 	struct delivery_recipient *ret_recipient)
 {
 	const struct repository_recipient *kept = &stored->recipients[index];
@@ -125,26 +135,18 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		.parameters = kept->parameters,
 		.route = kept->route,
 		.has_null_sender = !stored->envelope.sender.len};
-	/* If the sender's address has changed hands, another server would send its reports to the
-	 * new owner. */
-	if (kept->is_relayed)
-		TRY(require_same_sender(op, service->accounts, stored));
 	if (is_refused_forward(stored, kept))
 		return resolve_forward(op, service, stored, kept, recipient);
 	TRY(require_same_tenant(op, service->accounts, stored, kept->tenant, kept->address));
 	/* The mail is logged and forwarded for the tenant of the alias or forwarding address, so
 	 * that address must not have changed hands either. */
-	TRY(require_same_tenant(
-		op, service->accounts, stored, kept->original_tenant, kept->original));
+	const uint64_t arrived_us = repository_arrived_us(stored);
+	TRY(ownership_refuse_new_owners(
+		op, service->accounts, SLICE_NONE, kept->original, NULL, 0, arrived_us));
 
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err)
 		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address));
-	/* An address that was outside has no recorded tenant, but its domain may be hosted here by
-	 * now. */
-	if (kept->is_relayed && !recipient->is_relayed)
-		TRY(ownership_require_same_domain(
-			op, service->accounts, SLICE_NONE, kept->address, arrival_of(stored)));
 
 	if (kept->original.len) {
 		for (size_t i = 0; i < recipient->target_count; i++)
@@ -156,8 +158,13 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		recipient->is_relayed = false;
 		recipient->is_partial = true;
 	}
-	return ownership_require_same_targets(op, service->accounts, recipient->targets,
-		recipient->target_count, arrival_of(stored));
+	/* An address that was outside has no recorded tenant, but its domain may be a tenant's by
+	 * now. */
+	const struct slice from = kept->original.len ? kept->original
+				  : kept->is_relayed ? login
+						     : kept->address;
+	return ownership_refuse_new_owners(op, service->accounts, from, kept->address,
+		recipient->targets, recipient->target_count, arrived_us);
 }
 
 /* Leaves out the targets that an earlier recipient has. */
@@ -176,13 +183,19 @@ static void drop_repeats(struct hash_map *seen, struct delivery_recipient *recip
 
 /* A recipient that cannot be resolved gets no targets, and its error is put in `errors`. */
 static struct delivery_recipient *resolve_all(struct op *op, const struct delivery_service *service,
-	const struct repository_mail *stored, struct error **errors)
+	const struct repository_mail *stored, const struct delivery_mail *mail,
+	struct error **errors)
 {
 	struct delivery_recipient *all =
 		ARENA_ARRAY(&op->arena, struct delivery_recipient, stored->recipient_count);
 	struct hash_map seen = {0};
 	for (size_t i = 0; i < stored->recipient_count; i++) {
-		errors[i] = resolve(op, service, stored, i, &all[i]);
+		errors[i] = resolve(op, service, stored, mail->login, i, &all[i]);
+		/* If the sender has changed hands, another server would send its reports to the new
+		 * owner. */
+		for (size_t k = 0; k < all[i].target_count && !errors[i]; k++)
+			if (all[i].targets[k].kind == TARGET_OUTSIDE)
+				errors[i] = require_same_sender(op, mail);
 		if (errors[i])
 			all[i].target_count = 0;
 		drop_repeats(&seen, &all[i]);
@@ -231,7 +244,7 @@ struct error *release_mail(
 	mail.peer = "administrator";
 	mail.cannot_be_refused = true;
 	const struct intake_request request = {.mail = &mail,
-		.recipients = resolve_all(op, service, stored, errors),
+		.recipients = resolve_all(op, service, stored, &mail, errors),
 		.recipient_count = count,
 		.has_own_replies = true};
 	const struct intake_result result = intake(op, service, &request);
@@ -265,13 +278,13 @@ static struct error *process_again(struct op *op, const struct delivery_service 
 	const struct repository_envelope *envelope = &stored->envelope;
 	struct address_owner sender_owner;
 	TRY(find_senders_owner(op, service->accounts, stored, &sender_owner));
-	TRY(require_same_sender(op, service->accounts, stored));
+	struct delivery_mail mail = mail_of(op, stored, sender_owner);
+	TRY(require_same_sender(op, &mail));
 
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *err = NULL;
-	struct delivery_mail mail = mail_of(op, stored, sender_owner);
 	const struct intake_request request = {.mail = &mail,
-		.recipients = resolve_all(op, service, stored, errors),
+		.recipients = resolve_all(op, service, stored, &mail, errors),
 		.recipient_count = count,
 		/* Mail that comes from the queue has passed the data stage already. */
 		.rules = slice_equal(envelope->protocol, SLICE("queue")) ? NULL : rules,

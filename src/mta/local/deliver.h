@@ -105,7 +105,9 @@ struct delivery_mail {
 	/* If the mail comes from a repository, this is its id there. The idempotency key is then
 	 * derived from this id. */
 	struct uuid stored_id;
-	uint64_t arrived_us; /* when a mail from a repository first arrived; 0 for other mail */
+	/* When a mail from a repository first arrived, so that scripts do not pass it to a domain's
+	 * next owner. It is 0 for other mail, which needs no such check. */
+	uint64_t arrived_us;
 
 	/* delivery_prepare() sets the following members. */
 	bool has_received_id;

@@ -57,17 +57,14 @@ struct redirected {
 };
 
 /* A script must not pass mail from a repository to the next owner of another tenant's domain. */
-static struct error *require_same_owners(
+static struct error *refuse_new_owners(
 	struct op *op, const struct filing *filing, const struct delivery_recipient *recipient)
 {
-	struct accounts *accounts = filing->service->accounts;
-	const uint64_t arrived_us = filing->mail->arrived_us;
-	if (!arrived_us || recipient->is_relayed)
+	if (!filing->mail->arrived_us)
 		return NULL;
-	TRY(ownership_require_same_domain(
-		op, accounts, filing->target->address, recipient->address, arrived_us));
-	return ownership_require_same_targets(
-		op, accounts, recipient->targets, recipient->target_count, arrived_us);
+	return ownership_refuse_new_owners(op, filing->service->accounts, filing->target->address,
+		recipient->address, recipient->targets, recipient->target_count,
+		filing->mail->arrived_us);
 }
 
 static struct error *plan_redirect(struct op *op, const struct filing *filing,
@@ -91,7 +88,7 @@ static struct error *plan_redirect(struct op *op, const struct filing *filing,
 
 		/* The user must not see the error's text, which may name another tenant's target.
 		 */
-		err = require_same_owners(op, filing, &recipient);
+		err = refuse_new_owners(op, filing, &recipient);
 		if (err && err->kind == ERR_EXISTS)
 			return op_fail(op, ERR_INVALID,
 				"cannot redirect to " SLICE_FMT ": " NEW_OWNER,
@@ -176,19 +173,19 @@ static struct error *check_author(
 
 /* A notification or a reply quotes the mail, so it is restricted like a redirect. */
 static struct error *reaches_new_owner(struct op *op, const struct filing *filing,
-	const struct sieve_action *action, bool *ret_does)
+	const struct sieve_action *action, bool *ret_reaches)
 {
-	*ret_does = false;
+	*ret_reaches = false;
 	for (size_t i = 0; filing->mail->arrived_us && i < action->recipient_count; i++) {
 		struct delivery_recipient recipient = {.address = action->recipients[i]};
 		struct error *err = delivery_resolve(op, filing->service, true, &recipient);
 		/* An unknown address counts too, because its domain's owner sees the refusal in the
 		 * mail log. */
 		if (!err || err->kind == ERR_NOT_FOUND)
-			err = require_same_owners(op, filing, &recipient);
+			err = refuse_new_owners(op, filing, &recipient);
 		if (error_is_temporary(err))
 			return err;
-		*ret_does |= err && err->kind == ERR_EXISTS;
+		*ret_reaches |= err && err->kind == ERR_EXISTS;
 	}
 	return NULL;
 }

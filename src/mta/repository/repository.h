@@ -24,6 +24,12 @@ struct repository_mail {
 	bool is_damaged;  /* the envelope cannot be read, and is empty */
 };
 
+/* Returns when the mail first reached the server, which may be long before it was stored. */
+static inline uint64_t repository_arrived_us(const struct repository_mail *mail)
+{
+	return mail->envelope.arrived_us ? mail->envelope.arrived_us : uuid_made_at_us(mail->id);
+}
+
 /* A valid name has 1 to REPOSITORY_NAME_MAX lower-case letters, digits, '-' and '_'. */
 bool repository_name_is_valid(struct slice name);
 

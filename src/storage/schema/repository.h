@@ -32,9 +32,6 @@ struct repository_recipient {
 	/* For a refused forward: the time when `original` was a user's address; 0: it was an alias.
 	 */
 	uint64_t user_at_us;
-	/* The tenant of `original`, from feature level 9. A refused forward has it in `tenant`
-	 * instead. */
-	struct uuid original_tenant;
 };
 
 struct repository_envelope {

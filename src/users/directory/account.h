@@ -81,9 +81,9 @@ struct delivery_target {
 	/* The users whose forwards the recipient's mail passes through, as an array of struct
 	 * account_id. Only the first target of a recipient has this field set. */
 	struct slice forwarders;
-	/* If the resolution led into other tenants' domains, this is the time since which all of
-	 * them have existed with their present owners. Otherwise it is 0. */
-	uint64_t owners_since_us;
+	/* If the resolution led into other tenants' domains, this is the latest time at which one
+	 * of them was created or changed hands. Otherwise it is 0. */
+	uint64_t last_acquired_us;
 };
 
 /* Resolves a recipient through any levels of aliases, to each account once. The result may include

@@ -6,6 +6,7 @@ from support import control
 from support.backups import back_up, backing_up
 from support.patience import until
 from support.provider import Customer, count, outsider, running_provider, send, send_as_stranger, until_received
+from support.sending import message, send_with
 from support.server import PASSWORD
 from support.smtp_peer import Peer
 from upgrade.frozen import thaw
@@ -323,8 +324,44 @@ def release(server, repository, sender):
 
 def test_an_alias_does_not_release_mail_to_a_mailbox_that_was_transferred(provider, shop, firm):
     send_as_stranger(provider, Customer(provider, "own").alias("suspect", shop.boss), sender := outsider())
+    assert shop.do("GET", f"/v1/users/{shop.boss}/quarantine")["mails"]
     hand_over(provider, shop, firm)
     assert_stays(provider, "quarantine", sender)
+    assert firm.do("GET", f"/v1/users/{shop.boss}/quarantine")["mails"] == []
+
+
+def test_an_alias_does_not_release_mail_to_a_next_owner_elsewhere(provider, shop, firm):
+    send_as_stranger(provider, Customer(provider, "own").alias("suspect", shop.boss), sender := outsider())
+    provider.ctl("tenant", "remove", shop.name, "--everything")
+    provider.ctl("tenant", "add", firm.name, shop.domain, "--elsewhere")
+    assert_stays(provider, "quarantine", sender)
+
+
+def test_mail_is_released_to_a_domain_that_its_sender_has_added(provider, shop):
+    assert not send(provider, shop.boss, suspect := "suspect" + outsider())
+    provider.ctl("tenant", "add", shop.name, suspect.partition("@")[2])
+    provider.add_user(suspect)
+    release(provider, "quarantine", shop.boss)
+    until(lambda: count(provider, suspect) == 1)
+
+
+def test_mail_without_a_sender_is_not_released_for_the_next_owner_of_its_login(provider, shop, firm):
+    with provider.submission(shop.boss) as client:
+        send_with(client, far := "suspect" + outsider(), message(author=shop.boss), "")
+    give_address_to(provider, shop, firm)
+    [mail] = kept(provider, "quarantine", f"recipient={far}")
+    assert "another tenant" in provider.ctl("repository", "release", "quarantine", mail["id"], check=False).stderr
+
+
+@pytest.mark.parametrize("repository", ["quarantine", "unsent"])
+def test_a_forward_is_not_released_if_its_bounce_would_reach_the_next_owner(provider, shop, firm, repository):
+    third = Customer(provider, "third").join()
+    provider.receiver.script["RCPT"] = "550 5.1.1 Unknown"
+    alias = third.alias("suspect" if repository == "quarantine" else "desk", far := "unsent" + outsider())
+    assert not send(provider, shop.boss, alias)
+    [mail] = until(lambda: kept(provider, repository, f"recipient={alias if repository == 'quarantine' else far}"))
+    give_address_to(provider, shop, firm)
+    assert "another tenant" in provider.ctl("repository", "release", repository, mail["id"], check=False).stderr
 
 
 def test_mail_for_a_domain_elsewhere_is_not_released_to_its_next_owner(provider, shop, firm):

@@ -23,7 +23,7 @@ struct arrival {
 	bool must_exist;             /* another tenant named it, so its absence is reported */
 	struct account_id forwarder; /* the user whose forward names it, or nil */
 	bool is_target;              /* a rule led to the name; the sender did not give it */
-	uint64_t owners_since_us;    /* as in struct delivery_target */
+	uint64_t last_acquired_us;   /* as in struct delivery_target */
 };
 
 struct walk {
@@ -71,7 +71,7 @@ static void add_target(struct walk *walk, struct delivery_target target)
 {
 	target.via = walk->at.via;
 	target.exit = walk->at.exit;
-	target.owners_since_us = walk->at.owners_since_us;
+	target.last_acquired_us = walk->at.last_acquired_us;
 	walk->has_reached_anybody |= target.kind != TARGET_ERROR;
 	*ARENA_PUSH(&walk->op->arena, walk->targets, walk->count) = target;
 }
@@ -169,8 +169,8 @@ static struct error *lead(struct walk *walk, struct slice from, const char *rule
 		(struct arrival){.via = from,
 			.exit = walk->at.exit.len ? walk->at.exit : to,
 			.must_exist = true,
-			.owners_since_us =
-				MAX_OF(walk->at.owners_since_us, domain_acquired_us(&entered))});
+			.last_acquired_us =
+				MAX_OF(walk->at.last_acquired_us, domain_acquired_us(&entered))});
 }
 
 static struct error *follow_outside(struct walk *walk, struct slice name)

@@ -94,7 +94,7 @@ struct error *user_has_had_address(struct op *op, struct accounts *accounts, str
 	return err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID ? err : NULL;
 }
 
-struct error *domain_owner_since(
+struct error *domain_acquired_at(
 	struct op *op, struct accounts *accounts, struct slice name, uint64_t *ret_us)
 {
 	struct domain row;

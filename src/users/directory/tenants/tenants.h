@@ -33,8 +33,9 @@ MUST_CHECK struct error *tenant_ref_of(
 MUST_CHECK struct error *user_has_had_address(struct op *op, struct accounts *accounts,
 	struct slice address, uint64_t since_us, bool *ret_has);
 
-/* Returns the time at which the domain of this address was created or last changed hands. */
-MUST_CHECK struct error *domain_owner_since(
+/* Returns the time at which the domain of this address was created or last changed hands, or 0 if
+ * the domain is not ours. */
+MUST_CHECK struct error *domain_acquired_at(
 	struct op *op, struct accounts *accounts, struct slice name, uint64_t *ret_us);
 /* Checks whether the tenant that `ref` names is suspended. If `ref` has no id, the tenant of `name`
  * counts. */
