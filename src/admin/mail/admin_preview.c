@@ -105,7 +105,8 @@ static struct error *preview(struct admin_request *request)
 
 /* A repository stores the recipients as they were given, so an alias is resolved here as a release
  * would resolve it. An address that was on another server, or belonged to another tenant, matches
- * no account. Nor does one that leads into a domain whose owner is newer than the mail. */
+ * no account. Nor does one that leads into a domain that has changed hands since the mail arrived.
+ */
 static struct error *is_for(struct admin_request *request, const struct repository_mail *mail,
 	struct account_id account, bool *ret_is)
 {

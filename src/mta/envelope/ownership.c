@@ -2,10 +2,6 @@
 
 #include "users/directory/tenants/tenants.h"
 
-/* A copy of a mail records this id in place of the operator's if the address has already changed
- * hands. With the operator's id, ownership_decide() would compare the new owner's account with the
- * copy's later time, and conclude that the address has not changed hands. */
-#define FORMER_TENANT_ID ((struct uuid){.bytes = {[15] = 2}})
 #define HAS_NEW_OWNER "was added, or has passed to another tenant, since the mail arrived"
 
 struct error *ownership_decide(struct op *op, struct accounts *accounts, struct uuid recorded,
@@ -34,23 +30,23 @@ struct error *ownership_to_record(struct op *op, struct accounts *accounts,
 	return NULL;
 }
 
-struct error *ownership_is_newer(struct op *op, struct accounts *accounts, struct slice from,
+struct error *ownership_began_after(struct op *op, struct accounts *accounts, struct slice exempt,
 	struct slice address, uint64_t arrived_us, bool *ret_is)
 {
 	uint64_t acquired_us = 0;
 	bool is_foreign;
-	TRY(tenants_differ(op, accounts, from, address, &is_foreign));
+	TRY(tenants_differ(op, accounts, exempt, address, &is_foreign));
 	if (is_foreign)
 		TRY(domain_acquired_at(op, accounts, address, &acquired_us));
 	*ret_is = acquired_us > arrived_us;
 	return NULL;
 }
 
-static struct error *refuse_newer_owner(struct op *op, struct accounts *accounts, struct slice from,
-	struct slice address, uint64_t arrived_us)
+static struct error *require_earlier_ownership(struct op *op, struct accounts *accounts,
+	struct slice exempt, struct slice address, uint64_t arrived_us)
 {
 	bool is_newer;
-	TRY(ownership_is_newer(op, accounts, from, address, arrived_us, &is_newer));
+	TRY(ownership_began_after(op, accounts, exempt, address, arrived_us, &is_newer));
 	if (!is_newer)
 		return NULL;
 	return op_fail(
@@ -58,10 +54,10 @@ static struct error *refuse_newer_owner(struct op *op, struct accounts *accounts
 }
 
 struct error *ownership_refuse_new_owners(struct op *op, struct accounts *accounts,
-	struct slice from, struct slice address, const struct delivery_target *targets,
+	struct slice exempt, struct slice address, const struct delivery_target *targets,
 	size_t count, uint64_t arrived_us)
 {
-	TRY(refuse_newer_owner(op, accounts, from, address, arrived_us));
+	TRY(require_earlier_ownership(op, accounts, exempt, address, arrived_us));
 	for (size_t i = 0; i < count; i++) {
 		const struct delivery_target *target = &targets[i];
 		bool is_same = true;
@@ -80,7 +76,7 @@ struct error *ownership_refuse_new_owners(struct op *op, struct accounts *accoun
 				SLICE_ARG(address));
 		/* An outside target may be in a tenant's domain that is hosted elsewhere. */
 		if (target->kind == TARGET_OUTSIDE)
-			TRY(refuse_newer_owner(op, accounts,
+			TRY(require_earlier_ownership(op, accounts,
 				target->via.len ? target->via : address, target->address,
 				arrived_us));
 	}

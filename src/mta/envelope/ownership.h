@@ -8,6 +8,11 @@
 #include "storage/schema/address_owner.h"
 #include "users/directory/account.h"
 
+/* No tenant has this id, so a copy of a mail that records it counts as having changed hands. The
+ * operator's id would not do for that: ownership_decide() would compare the new owner's account
+ * with the copy's later time, and find no change. */
+#define FORMER_TENANT_ID ((struct uuid){.bytes = {[15] = 2}})
+
 /* An address has not changed hands if no tenant is recorded, if it is no longer ours, or if it was
  * the operator's and still has the same user. After an error, the caller must defer the mail. */
 MUST_CHECK struct error *ownership_decide(struct op *op, struct accounts *accounts,
@@ -18,14 +23,14 @@ MUST_CHECK struct error *ownership_decide(struct op *op, struct accounts *accoun
 MUST_CHECK struct error *ownership_to_record(struct op *op, struct accounts *accounts,
 	struct address_owner owner, struct slice address, struct uuid *ret_id);
 
-/* Checks whether the domain of `address` was added or changed hands after the mail arrived. A
- * domain in the same tenant as the address `from` does not count. An empty `from` stands for the
- * operator. */
-MUST_CHECK struct error *ownership_is_newer(struct op *op, struct accounts *accounts,
-	struct slice from, struct slice address, uint64_t arrived_us, bool *ret_is);
+/* Checks whether the domain of `address` was added or changed hands after the mail arrived. The
+ * answer is no for a domain of the tenant that has the address `exempt`. An empty `exempt` stands
+ * for the operator. */
+MUST_CHECK struct error *ownership_began_after(struct op *op, struct accounts *accounts,
+	struct slice exempt, struct slice address, uint64_t arrived_us, bool *ret_is);
 
-/* Fails with ERR_EXISTS if ownership_is_newer() holds for `address`, or if one of its targets is
- * reached through another tenant's domain or mailbox whose owner is newer than the mail. */
+/* Fails with ERR_EXISTS if ownership_began_after() holds for `address`, or if one of its targets is
+ * reached through a domain or mailbox that another tenant has got since the mail arrived. */
 MUST_CHECK struct error *ownership_refuse_new_owners(struct op *op, struct accounts *accounts,
-	struct slice from, struct slice address, const struct delivery_target *targets,
+	struct slice exempt, struct slice address, const struct delivery_target *targets,
 	size_t count, uint64_t arrived_us);

@@ -1,5 +1,6 @@
 #include "mta/intake/keep.h"
 
+#include "base/clock.h"
 #include "mta/repository/repository.h"
 #include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
@@ -19,6 +20,20 @@ static struct repository_recipient kept_form(const struct delivery_recipient *re
 	return kept;
 }
 
+/* The forward of the operator's user may still be released after the user is handed over. */
+static struct error *record_operators_user(
+	struct op *op, struct accounts *accounts, struct repository_recipient *kept)
+{
+	const uint64_t now_us = clock_realtime_us();
+	struct slice tenant;
+	bool is_user = false;
+	TRY(tenant_of(op, accounts, kept->original, &tenant));
+	if (!tenant.len)
+		TRY(user_has_had_address(op, accounts, kept->original, now_us, &is_user));
+	kept->user_at_us = is_user ? now_us : 0;
+	return NULL;
+}
+
 struct error *keep_in_repository(struct op *op, struct mail_store *store, struct accounts *accounts,
 	struct rule_storing where, const struct rule_client *client,
 	const struct delivery_mail *mail, const struct delivery_recipient *recipients, size_t count)
@@ -31,6 +46,8 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 		if (!kept[i].is_relayed)
 			TRY(tenant_ref_of(op, accounts, kept[i].address, &tenant));
 		kept[i].tenant = tenant.id;
+		if (kept[i].original.len)
+			TRY(record_operators_user(op, accounts, &kept[i]));
 	}
 	struct uuid sender_tenant;
 	TRY(ownership_to_record(op, accounts, mail->sender_owner, mail->sender, &sender_tenant));

@@ -15,23 +15,29 @@
 #include "mta/envelope/ownership.h"
 
 /* The mail is logged for the tenant of its login, and a bounce to an SRS sender goes on to the
- * original sender. So the sender also counts as having changed hands if one of those has. */
+ * original sender. So the sender also counts as having changed hands if the domain of the login or
+ * of the original sender has. */
 static struct error *find_senders_owner(struct op *op, struct accounts *accounts,
 	const struct repository_mail *stored, struct address_owner *ret_owner)
 {
 	const struct slice sender = stored->envelope.sender;
-	struct slice related[] = {stored->envelope.login, SLICE_NONE};
+	const uint64_t arrived_us = repository_arrived_us(stored);
+	struct slice before_srs = SLICE_NONE;
+	bool has_changed;
 	struct error *err =
-		srs_is_address(sender) ? srs_reverse(op, accounts, sender, &related[1]) : NULL;
+		srs_is_address(sender) ? srs_reverse(op, accounts, sender, &before_srs) : NULL;
 	if (error_is_temporary(err))
 		return err;
-
-	TRY(ownership_decide(op, accounts, stored->envelope.sender_tenant,
-		uuid_made_at_us(stored->id), sender, ret_owner));
-	for (size_t i = 0; i < ARRAY_SIZE(related) && !ret_owner->has_changed; i++)
-		TRY(ownership_is_newer(op, accounts, sender, related[i],
-			repository_arrived_us(stored), &ret_owner->has_changed));
-	return NULL;
+	TRY(ownership_began_after(op, accounts, sender, before_srs, arrived_us, &has_changed));
+	if (!has_changed)
+		TRY(ownership_began_after(
+			op, accounts, sender, stored->envelope.login, arrived_us, &has_changed));
+	if (has_changed) {
+		*ret_owner = (struct address_owner){FORMER_TENANT_ID, true};
+		return NULL;
+	}
+	return ownership_decide(op, accounts, stored->envelope.sender_tenant,
+		uuid_made_at_us(stored->id), sender, ret_owner);
 }
 
 /* Builds the delivery_mail for a stored mail. `stored_id` supplies the idempotency key. The
@@ -56,17 +62,20 @@ static struct delivery_mail mail_of(
 		.arrived_us = repository_arrived_us(stored)};
 }
 
+static struct error *fail_as_transferred(struct op *op, struct slice address)
+{
+	return op_fail(op, ERR_EXISTS,
+		SLICE_FMT " has passed to another tenant since the mail arrived, so the mail "
+			  "can only be downloaded or deleted",
+		SLICE_ARG(address));
+}
+
 static struct error *require_same_tenant(struct op *op, struct accounts *accounts,
 	const struct repository_mail *stored, struct uuid recorded, struct slice address)
 {
 	struct address_owner owner;
 	TRY(ownership_decide(op, accounts, recorded, uuid_made_at_us(stored->id), address, &owner));
-	if (!owner.has_changed)
-		return NULL;
-	return op_fail(op, ERR_EXISTS,
-		SLICE_FMT " has passed to another tenant since the mail arrived, so the mail "
-			  "can only be downloaded or deleted",
-		SLICE_ARG(address));
+	return owner.has_changed ? fail_as_transferred(op, address) : NULL;
 }
 
 static struct error *require_same_sender(struct op *op, const struct delivery_mail *mail)
@@ -74,7 +83,8 @@ static struct error *require_same_sender(struct op *op, const struct delivery_ma
 	if (!mail->sender_owner.has_changed)
 		return NULL;
 	return op_fail(op, ERR_EXISTS,
-		"the address or login of its sender has passed to another tenant since the mail "
+		"the domain of its sender or login was added, or has passed to another tenant, "
+		"since the mail "
 		"arrived, so the mail can only be downloaded or deleted");
 }
 
@@ -122,6 +132,22 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 		now.targets, now.target_count, repository_arrived_us(stored));
 }
 
+/* Mail that was stored for one target is logged and forwarded for the tenant of the alias or
+ * forwarding address. So that address must not have changed hands, unless the operator has handed
+ * it over with its user. The stored time is used, because a reprocess has checked the time before.
+ */
+static struct error *require_same_forwarder(struct op *op, struct accounts *accounts,
+	const struct repository_mail *stored, const struct repository_recipient *kept)
+{
+	bool is_same_user = false, has_changed;
+	if (kept->user_at_us)
+		TRY(user_has_had_address(
+			op, accounts, kept->original, kept->user_at_us, &is_same_user));
+	TRY(ownership_began_after(op, accounts, SLICE_NONE, kept->original,
+		uuid_made_at_us(stored->id), &has_changed));
+	return has_changed && !is_same_user ? fail_as_transferred(op, kept->original) : NULL;
+}
+
 /* Resolves one stored recipient. If the mail was stored for one target of an alias, only that
  * target gets it, unless the target's address now leads elsewhere. An address that was local is
  * never relayed, even if its domain has been removed since. */
@@ -138,11 +164,7 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 	if (is_refused_forward(stored, kept))
 		return resolve_forward(op, service, stored, kept, recipient);
 	TRY(require_same_tenant(op, service->accounts, stored, kept->tenant, kept->address));
-	/* The mail is logged and forwarded for the tenant of the alias or forwarding address, so
-	 * that address must not have changed hands either. */
-	const uint64_t arrived_us = repository_arrived_us(stored);
-	TRY(ownership_refuse_new_owners(
-		op, service->accounts, SLICE_NONE, kept->original, NULL, 0, arrived_us));
+	TRY(require_same_forwarder(op, service->accounts, stored, kept));
 
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err)
@@ -158,13 +180,13 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		recipient->is_relayed = false;
 		recipient->is_partial = true;
 	}
-	/* An address that was outside has no recorded tenant, but its domain may be a tenant's by
-	 * now. */
-	const struct slice from = kept->original.len ? kept->original
-				  : kept->is_relayed ? login
-						     : kept->address;
-	return ownership_refuse_new_owners(op, service->accounts, from, kept->address,
-		recipient->targets, recipient->target_count, arrived_us);
+	/* The tenant that has led the mail to this address may get it in a newer domain of its own.
+	 * The caller has cleared a login that has changed hands. */
+	const struct slice exempt = kept->original.len ? kept->original
+				    : kept->is_relayed ? login
+						       : kept->address;
+	return ownership_refuse_new_owners(op, service->accounts, exempt, kept->address,
+		recipient->targets, recipient->target_count, repository_arrived_us(stored));
 }
 
 /* Leaves out the targets that an earlier recipient has. */

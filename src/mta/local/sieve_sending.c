@@ -57,7 +57,7 @@ struct redirected {
 };
 
 /* A script must not pass mail from a repository to the next owner of another tenant's domain. */
-static struct error *refuse_new_owners(
+static struct error *check_recipient_owners(
 	struct op *op, const struct filing *filing, const struct delivery_recipient *recipient)
 {
 	if (!filing->mail->arrived_us)
@@ -88,7 +88,7 @@ static struct error *plan_redirect(struct op *op, const struct filing *filing,
 
 		/* The user must not see the error's text, which may name another tenant's target.
 		 */
-		err = refuse_new_owners(op, filing, &recipient);
+		err = check_recipient_owners(op, filing, &recipient);
 		if (err && err->kind == ERR_EXISTS)
 			return op_fail(op, ERR_INVALID,
 				"cannot redirect to " SLICE_FMT ": " NEW_OWNER,
@@ -182,7 +182,7 @@ static struct error *reaches_new_owner(struct op *op, const struct filing *filin
 		/* An unknown address counts too, because its domain's owner sees the refusal in the
 		 * mail log. */
 		if (!err || err->kind == ERR_NOT_FOUND)
-			err = refuse_new_owners(op, filing, &recipient);
+			err = check_recipient_owners(op, filing, &recipient);
 		if (error_is_temporary(err))
 			return err;
 		*ret_reaches |= err && err->kind == ERR_EXISTS;

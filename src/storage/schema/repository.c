@@ -13,7 +13,7 @@ ROW(repository_recipient_row, repository_recipient,
 	COLUMN(repository_recipient, route, COLUMN_BYTES),
 	COLUMN(repository_recipient, original, COLUMN_BYTES),
 	COLUMN(repository_recipient, tenant, COLUMN_UUID),
-	COLUMN(repository_recipient, user_at_us, COLUMN_U64));
+	OPTIONAL_COLUMN(repository_recipient, user_at_us));
 
 ROW(repository_envelope_row, repository_envelope,
 	COLUMN(repository_envelope, sender, COLUMN_BYTES),

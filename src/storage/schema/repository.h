@@ -29,8 +29,8 @@ struct repository_recipient {
 	/* The tenant of `address` (tenant_ref.h), or of `original` for a refused forward; from
 	 * feature level 6. */
 	struct uuid tenant;
-	/* For a refused forward: the time when `original` was a user's address; 0: it was an alias.
-	 */
+	/* A time at which `original` was a user's address, or 0. Outside refused forwards, it is
+	 * set only for the operator's users. */
 	uint64_t user_at_us;
 };
 

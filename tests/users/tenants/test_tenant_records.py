@@ -252,6 +252,39 @@ def test_the_operators_users_keep_their_mail_when_they_become_a_tenant(provider)
     assert count(provider, suspect) == 1
 
 
+@pytest.mark.parametrize("was_operators", [True, False])
+def test_only_the_forward_of_the_operators_user_is_released_after_a_transfer(provider, firm, was_operators):
+    own = Customer(provider, "own")
+    if not was_operators:
+        own.join()
+    provider.ctl("forward", "set", own.boss, own.clerk, far := "doubtful" + outsider())
+    send_as_stranger(provider, own.boss, sender := outsider())
+    if was_operators:
+        own.join()
+        release(provider, "quarantine", sender)
+        until_received(provider, far)
+    else:
+        hand_over(provider, own, firm)
+        assert_stays(provider, "quarantine", sender)
+
+
+def test_the_redirect_of_a_released_forward_is_not_returned_to_the_next_owner(provider, shop, firm):
+    """The forward's SRS sender is in a domain that has not changed hands."""
+    third, fourth = Customer(provider, "third").join(), Customer(provider, "fourth").join()
+    provider.receiver.script["RCPT"] = "550 5.1.1 Unknown"
+    fourth.script(f'redirect "{(far := outsider())}";')
+    target = fourth.alias("unsent", fourth.boss)
+    provider.ctl("domain", "hosted", fourth.domain, "elsewhere")
+    assert not send(provider, shop.boss, third.alias("desk", target))
+    [mail] = until(lambda: kept(provider, "unsent", f"recipient={target}"))
+    provider.ctl("domain", "hosted", fourth.domain, "here")
+    give_address_to(provider, shop, firm)
+
+    provider.ctl("repository", "release", "unsent", mail["id"])
+    until(lambda: count(provider, shop.boss) or kept(provider, "undeliverable", f"recipient={far}"))
+    assert count(provider, shop.boss) == 0
+
+
 @pytest.mark.parametrize("way", ["a new user", "a user of another domain", "a colleague", "an alias", "a catch-all"])
 def test_the_mail_of_the_operators_former_user_is_not_released_to_a_tenant(provider, firm, way):
     own = Customer(provider, "own")
