@@ -248,7 +248,7 @@ struct error *release_mail(
 {
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *first = NULL;
-	struct address_owner sender_owner;
+	struct address_owner sender_owner = {0};
 	TRY(find_senders_owner(op, service->accounts, stored, &sender_owner));
 	struct delivery_mail mail = mail_of(op, stored, sender_owner);
 	/* If the sender's address has changed hands, the new owner must neither see the mail in its
@@ -298,7 +298,7 @@ static struct error *process_again(struct op *op, const struct delivery_service 
 	struct intake_result *ret_result)
 {
 	const struct repository_envelope *envelope = &stored->envelope;
-	struct address_owner sender_owner;
+	struct address_owner sender_owner = {0};
 	TRY(find_senders_owner(op, service->accounts, stored, &sender_owner));
 	struct delivery_mail mail = mail_of(op, stored, sender_owner);
 	TRY(require_same_sender(op, &mail));
