@@ -183,9 +183,10 @@ static struct error *reaches_new_owner(struct op *op, const struct filing *filin
 		 * mail log. */
 		if (!err || err->kind == ERR_NOT_FOUND)
 			err = check_recipient_owners(op, filing, &recipient);
-		if (error_is_temporary(err))
+		if (err && err->kind == ERR_EXISTS)
+			*ret_reaches = true;
+		else if (err && err->kind != ERR_INVALID && err->kind != ERR_DENIED)
 			return err;
-		*ret_reaches |= err && err->kind == ERR_EXISTS;
 	}
 	return NULL;
 }
