@@ -74,7 +74,8 @@ struct error *ownership_refuse_new_owners(struct op *op, struct accounts *accoun
 			return op_fail(op, ERR_EXISTS,
 				SLICE_FMT " leads into a domain that " HAS_NEW_OWNER,
 				SLICE_ARG(address));
-		/* An outside target may be in a tenant's domain that is hosted elsewhere. */
+		/* A target on another server is checked too, because its domain may belong to a
+		 * tenant whose mail is hosted elsewhere. */
 		if (target->kind == TARGET_OUTSIDE)
 			TRY(require_earlier_ownership(op, accounts,
 				target->via.len ? target->via : address, target->address,

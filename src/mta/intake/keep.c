@@ -20,7 +20,8 @@ static struct repository_recipient kept_form(const struct delivery_recipient *re
 	return kept;
 }
 
-/* The forward of the operator's user may still be released after the user is handed over. */
+/* Records that the forwarding address belongs to a user outside any tenant. release.c needs that to
+ * allow a release after the operator has given the user's domain to a tenant. */
 static struct error *record_operators_user(
 	struct op *op, struct accounts *accounts, struct repository_recipient *kept)
 {

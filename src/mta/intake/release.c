@@ -84,8 +84,7 @@ static struct error *require_same_sender(struct op *op, const struct delivery_ma
 		return NULL;
 	return op_fail(op, ERR_EXISTS,
 		"the domain of its sender or login was added, or has passed to another tenant, "
-		"since the mail "
-		"arrived, so the mail can only be downloaded or deleted");
+		"since the mail arrived, so the mail can only be downloaded or deleted");
 }
 
 /* Only a refused forward has both the protocol "queue" and an original address. */
@@ -134,7 +133,8 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 
 /* Mail that was stored for one target is logged and forwarded for the tenant of the alias or
  * forwarding address. So that address must not have changed hands, unless the operator has handed
- * it over with its user. The stored time is used, because a reprocess has checked the time before.
+ * it over with its user. The check starts at the time of storing, because an earlier reprocess has
+ * checked the period before it.
  */
 static struct error *require_same_forwarder(struct op *op, struct accounts *accounts,
 	const struct repository_mail *stored, const struct repository_recipient *kept)

@@ -171,7 +171,8 @@ static struct error *check_author(
 		       : refusal;
 }
 
-/* A notification or a reply quotes the mail, so it is restricted like a redirect. */
+/* Checks whether a Sieve notification or reply would reach a domain's new owner. It quotes the
+ * released mail, which that owner must not see. */
 static struct error *reaches_new_owner(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, bool *ret_reaches)
 {
