@@ -2,7 +2,8 @@
 
 One node runs over one Cassandra node, S3, OpenSearch and RabbitMQ. Each operation is made once in each account, so no
 two share a commit, and a row includes the usage count that follows. The idle cost is subtracted. The
-sweep and most batches of the index come later: bench/run peak-hour includes them.
+sweep and most batches of the index come later: bench/run peak-hour includes them. A row that the sweep
+fell into says so.
 """
 
 import argparse
@@ -43,15 +44,18 @@ class Accounts:
         time.sleep(1)  # for the notifications on the bus
         until(lambda: not any(self.server.metric(name) for name in waiting), 600, every=1)
 
-    def report(self, name: str, work: Callable[[], object], count: int) -> Reading:
-        before = self.run.read()
+    def cost_of(self, work: Callable[[], object]) -> Reading:
+        before = self.run.read() | {"swept": self.server.metric("swept_accounts_total")}
         work()
         self.settle()
-        spent = {key: value - before[key] for key, value in self.run.read().items()}
-        share = spent["time"] / self.idle["time"] if self.idle else 0
-        own = {key: value - self.idle.get(key, 0) * share for key, value in spent.items()}
-        self.run.print_row(name, own, count or spent["time"])
-        return spent
+        after = self.run.read() | {"swept": self.server.metric("swept_accounts_total")}
+        return {key: value - before[key] for key, value in after.items()}
+
+    def report(self, name: str, work: Callable[[], object], count: int) -> None:
+        spent = self.cost_of(work)
+        share = spent["time"] / self.idle["time"]
+        own = {key: value - self.idle[key] * share for key, value in spent.items()}
+        self.run.print_row(f"{name}, and a sweep" if spent["swept"] else name, own, count)
 
     def report_each(self, name: str, action: Callable[[str], object]) -> None:
         self.report(name, functools.partial(self.for_each, action), len(self.users))
@@ -89,7 +93,10 @@ class Accounts:
                 client.sendall(f"a LOGIN {user} {PASSWORD}\r\nb SELECT INBOX\r\nc IDLE\r\n".encode())
                 with client.makefile("rb") as lines:
                     assert any(line.startswith(b"+") for line in lines)
-            self.idle = self.report("One second with all in IDLE", functools.partial(time.sleep, IDLE_SECONDS), 0)
+            # The sweep runs every five minutes. If it counted as idle cost, every later row would be too low.
+            while not self.idle or self.idle["swept"]:
+                self.idle = self.cost_of(functools.partial(time.sleep, IDLE_SECONDS))
+            self.run.print_row("One second with all in IDLE", self.idle, self.idle["time"])
 
     def collect(self, count: int) -> None:
         with self.server.reloaded({"content.reclaim_interval": "1 s"}):
