@@ -167,14 +167,13 @@ class Machine(contextlib.ExitStack):
         return self.enter_context(node)
 
     def upgrade(self, build):
-        """As the guide says: install and restart, and then raise the level."""
+        """As the guide says: set the level just before the new release is installed."""
         self.node.stop()
+        self.node.config.write_text(self.node.config.read_text().replace("_level: 2", "_level: 8"))
         self.node.build = build
-        self.node.start()
-        self.node.config.write_text(self.node.config.read_text().replace("_level: 2", "_level: 5"))
         # Larger caches would still be filling at the end of the year, which looks like a leak.
         self.settings["memory.limit"] = "128 MiB"
-        self.node.restart()
+        self.node.start()
 
     def renew_certificate_if_due(self):
         """As certbot does: for 90 days, when 30 are left."""
